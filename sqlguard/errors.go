@@ -15,8 +15,8 @@ type CommitError struct {
 	Fence piton.Fence
 	Err   error // the driver's
 
-	transaction int64  // PostgreSQL's id of the transaction, 0 elsewhere
-	place       *place // where MySQL's transaction has written its number, nil elsewhere
+	transaction int64             // PostgreSQL's id of the transaction, 0 elsewhere
+	receipt     *guardsql.Receipt // nil for a seal and on SQLite
 }
 
 func (e *CommitError) Error() string {

@@ -23,11 +23,11 @@ type Guard struct {
 	// COMMIT or ROLLBACK; 0 means 10 s. Set it before the first use.
 	CommitTimeout time.Duration
 
-	db      *sql.DB
-	dialect Dialect
-	sql     map[string]string
-	flavour atomic.Value // "mysql" or "mariadb", known after the first connection
-	places  places       // MySQL
+	db       *sql.DB
+	dialect  Dialect
+	sql      map[string]string
+	flavour  atomic.Value // "mysql" or "mariadb", known after the first connection
+	receipts guardsql.Receipts
 }
 
 var _ piton.Guard = (*Guard)(nil)
@@ -49,11 +49,11 @@ func New(db *sql.DB, d Dialect) (*Guard, error) {
 }
 
 // DDL returns the statements that create the tables, for people who run their
-// migrations themselves: piton_marks, and on MySQL and MariaDB piton_commits. The
+// migrations themselves: piton_marks, and except on SQLite piton_commits. The
 // application's user needs SELECT, INSERT and UPDATE on them.
 func (g *Guard) DDL() string {
 	ddl := g.sql["create"] + ";\n"
-	if g.dialect == MySQL {
+	if g.dialect != SQLite {
 		ddl += g.sql["create-commits"] + ";\n"
 	}
 	return ddl
@@ -62,7 +62,7 @@ func (g *Guard) DDL() string {
 // Migrate creates the tables that are missing. It may run at every start and in several
 // processes at once; where they are there already it needs no privilege beyond reading
 // them. On PostgreSQL it refuses to make a second piton_marks beside that of another
-// schema, see the package comment. On MySQL and MariaDB it also removes, if it may, a thousand rows of
+// schema, see the package comment. It also removes, if it may, a thousand rows of
 // piton_commits that nobody has written to for a day.
 func (g *Guard) Migrate(ctx context.Context) error {
 	if g.dialect == Postgres {
@@ -90,10 +90,10 @@ func (g *Guard) sweep(ctx context.Context) error {
 		return err
 	}
 	defer rows.Close()
-	var old []place
+	var old []guardsql.Receipt
 	for rows.Next() {
-		var p place
-		if err := rows.Scan(&p.writer, &p.number); err != nil {
+		var p guardsql.Receipt
+		if err := rows.Scan(&p.Writer, &p.Place); err != nil {
 			return err
 		}
 		old = append(old, p)
@@ -102,7 +102,7 @@ func (g *Guard) sweep(ctx context.Context) error {
 		return err
 	}
 	for _, p := range old {
-		if _, err := g.db.ExecContext(ctx, p.fill(g.sql["sweep-commits"])); err != nil {
+		if _, err := g.db.ExecContext(ctx, p.Fill(g.sql["sweep-commits"])); err != nil {
 			return err
 		}
 	}
@@ -261,7 +261,7 @@ func (g *Guard) admitAll(ctx context.Context, tx *sql.Tx, fences []piton.Fence) 
 		return err
 	}
 	for _, f := range fences {
-		if _, err := g.admit(ctx, tx, f, guardsql.LeaseBounds(ctx)); err != nil {
+		if _, err := g.admit(ctx, tx, f, guardsql.LeaseBounds(ctx), nil); err != nil {
 			return err
 		}
 	}
@@ -277,8 +277,9 @@ func (g *Guard) admitAll(ctx context.Context, tx *sql.Tx, fences []piton.Fence) 
 	return nil
 }
 
-// admit returns the server's id of the transaction where there is one.
-func (g *Guard) admit(ctx context.Context, tx *sql.Tx, f piton.Fence, b guardsql.Bounds) (transaction int64, err error) {
+// admit returns the server's id of the transaction where there is one. On PostgreSQL it also
+// writes receipt, unless that is nil.
+func (g *Guard) admit(ctx context.Context, tx *sql.Tx, f piton.Fence, b guardsql.Bounds, receipt *guardsql.Receipt) (transaction int64, err error) {
 	if err := validate(f); err != nil {
 		return 0, err
 	}
@@ -288,6 +289,9 @@ func (g *Guard) admit(ctx context.Context, tx *sql.Tx, f piton.Fence, b guardsql
 	switch g.dialect {
 	case Postgres: // where the statement itself refuses
 		statement, args := guardsql.Admission(f, b)
+		if receipt != nil {
+			statement, args = receipt.Attach(statement, args)
+		}
 		err = tx.QueryRowContext(ctx, statement, args...).Scan(&transaction)
 		if err == nil {
 			return transaction, nil

@@ -2,17 +2,11 @@ package sqlguard
 
 import (
 	"context"
-	"crypto/rand"
 	"database/sql"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
-	"sync"
-	"time"
 
-	"github.com/pitonlock/piton/internal/clock"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
@@ -42,12 +36,10 @@ func (o Outcome) String() string {
 // once; MySQL and MariaDB wait, as long as ctx and innodb_lock_wait_timeout allow, for the
 // transaction to end, which is when the server has heard of its client's end or the
 // transaction's bounds are over.
-// Every answer is that of the server that ran the transaction: ask no other one, also not
-// one that was promoted since.
 //
-// PostgreSQL keeps the status of transactions. For MySQL and MariaDB each [Guard.Tx]
-// writes a number into a row that no other transaction writes to at that time, in the table
-// piton_commits. SQLite loses no answers, and a seal is repeated instead: there the error
+// Each [Guard.Tx] writes a receipt to the table piton_commits, and Outcome reports Committed
+// only if it finds that receipt. After a crash or a failover the result describes the data of
+// the current primary. For a seal, which can be repeated instead, and on SQLite the error
 // wraps [errors.ErrUnsupported].
 func (g *Guard) Outcome(ctx context.Context, err error) (Outcome, error) {
 	var lost *CommitError
@@ -55,38 +47,38 @@ func (g *Guard) Outcome(ctx context.Context, err error) (Outcome, error) {
 	case !errors.As(err, &lost):
 		return Undecided, fmt.Errorf("sqlguard: outcome: want the *CommitError that Tx returned, got: %w", err)
 	case lost.transaction > 0:
-		return g.status(ctx, lost.transaction)
-	case lost.place != nil:
-		return g.lastOperation(ctx, lost.place)
+		return g.postgresOutcome(ctx, lost)
+	case lost.receipt != nil:
+		return g.lastOperation(ctx, lost.receipt)
 	}
 	return Undecided, fmt.Errorf("sqlguard: outcome: want that of a transaction of Tx on a server, not of a seal, which can be repeated, or of SQLite: %w", errors.ErrUnsupported)
 }
 
-func (g *Guard) status(ctx context.Context, transaction int64) (Outcome, error) {
-	var status string
-	if err := g.db.QueryRowContext(ctx, g.sql["status"], transaction).Scan(&status); err != nil {
+func (g *Guard) postgresOutcome(ctx context.Context, lost *CommitError) (Outcome, error) {
+	var committed, ended bool
+	query, args := lost.receipt.Lookup(lost.transaction)
+	switch err := g.db.QueryRowContext(ctx, query, args...).Scan(&committed, &ended); {
+	case err != nil:
 		return Undecided, g.explain("outcome", err)
-	}
-	switch status {
-	case "committed":
+	case committed:
 		return Committed, nil
-	case "aborted":
+	case ended:
 		return RolledBack, nil
 	}
 	return Undecided, nil
 }
 
 // lastOperation locks the row that only the transaction in doubt could have changed since.
-func (g *Guard) lastOperation(ctx context.Context, p *place) (Outcome, error) {
+func (g *Guard) lastOperation(ctx context.Context, p *guardsql.Receipt) (Outcome, error) {
 	tx, err := g.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
 		return Undecided, g.explain("outcome", err)
 	}
 	defer func() { _ = tx.Rollback() }()
 	var last int64
-	err = tx.QueryRowContext(ctx, p.fill(g.sql["outcome"])).Scan(&last)
+	err = tx.QueryRowContext(ctx, p.Fill(g.sql["outcome"])).Scan(&last)
 	switch {
-	case errors.Is(err, sql.ErrNoRows) && now()-p.since > keptFor: // it may have been swept
+	case errors.Is(err, sql.ErrNoRows) && p.Expired(): // it may have been swept
 		return Undecided, nil
 	case errors.Is(err, sql.ErrNoRows):
 		return RolledBack, nil
@@ -94,82 +86,20 @@ func (g *Guard) lastOperation(ctx context.Context, p *place) (Outcome, error) {
 		return Undecided, nil
 	case err != nil:
 		return Undecided, g.explain("outcome", err)
-	case last == p.operation+1:
+	case last == p.Operation+1:
 		return Committed, nil
 	}
 	return RolledBack, nil
 }
 
-// keptFor is how long a row of piton_commits is certain to be there: half of the day
-// after which it is swept.
-const keptFor = 12 * time.Hour
-
-// ticking counts the time that the machine sleeps. One for all guards: any of them may be
-// asked for an outcome.
-var ticking = sync.OnceValue(clock.New)
-
-func now() time.Duration { return ticking().Now() }
-
-// place is where one transaction at a time writes its number: first operation, and that
-// plus one as its last step.
-type place struct {
-	writer    []byte
-	number    int
-	operation int64
-	since     time.Duration // by now
-}
-
-// fill puts p into the text of a statement.
-func (p *place) fill(statement string) string {
-	return strings.NewReplacer(
-		":writer", hex.EncodeToString(p.writer),
-		":place", strconv.Itoa(p.number),
-		":operation", strconv.FormatInt(p.operation, 10),
-	).Replace(statement)
-}
-
-// places are those of one Guard. A place whose transaction's end is not known is never used again.
-type places struct {
-	mu      sync.Mutex
-	writer  []byte
-	free    []*place
-	highest int
-}
-
-func (p *places) take() *place {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var taken *place
-	if last := len(p.free) - 1; last >= 0 {
-		taken = p.free[last]
-		p.free = p.free[:last]
-	} else {
-		if p.writer == nil {
-			p.writer = make([]byte, 16)
-			rand.Read(p.writer)
-		}
-		p.highest++
-		taken = &place{writer: p.writer, number: p.highest}
-	}
-	taken.operation += 2
-	taken.since = now()
-	return taken
-}
-
-func (p *places) giveBack(place *place) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.free = append(p.free, place)
-}
-
 // open writes the number of the transaction into a place, as its first write.
 func (s *session) open(ctx context.Context) error {
-	if s.place == nil {
-		s.place = s.guard.places.take()
+	if s.receipt == nil {
+		s.receipt = s.guard.receipts.Get()
 	} else {
-		s.place.operation += 2
+		s.receipt.Operation += 2
 	}
-	_, err := s.tx.ExecContext(ctx, s.place.fill(s.guard.sql["begun"]))
+	_, err := s.tx.ExecContext(ctx, s.receipt.Fill(s.guard.sql["begun"]))
 	return s.guard.explain("begin", guardsql.WithCause(ctx, err))
 }
 
@@ -181,7 +111,7 @@ func (s *session) conclude(ctx context.Context) error {
 	for _, f := range s.fences {
 		marked.WriteString(inText(f, s.guard.sql["marked"]) + " ")
 	}
-	done := strings.Replace(s.place.fill(s.guard.sql["done"]), ":marked", marked.String(), 1)
+	done := strings.Replace(s.receipt.Fill(s.guard.sql["done"]), ":marked", marked.String(), 1)
 	result, err := s.tx.ExecContext(ctx, done)
 	if err != nil {
 		return s.guard.explain("commit", guardsql.OfFunction(ctx, err))

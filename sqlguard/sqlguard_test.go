@@ -10,7 +10,7 @@ import (
 // Every dialect has the statements that the code looks up by name.
 func TestStatements(t *testing.T) {
 	want := map[Dialect][]string{
-		Postgres: {"admit", "admitted", "another", "begin", "create", "limits", "locked", "mark", "migrate", "probe", "script", "seal", "status"},
+		Postgres: {"admit", "admitted", "another", "begin", "create", "create-commits", "limits", "locked", "mark", "migrate", "outcome", "probe", "receipt", "script", "seal", "sweep-commits"},
 		MySQL:    {"admitted", "begun", "bind-mariadb", "bind-mysql", "check", "close", "create", "create-commits", "done", "mark", "marked", "old-commits", "open", "outcome", "probe", "probe-commits", "script", "seal", "sweep-commits", "transaction", "unbind-mariadb", "unbind-mysql", "version"},
 		SQLite:   {"admitted", "check", "create", "fenced", "leave", "mark", "probe", "script", "seal"},
 	}

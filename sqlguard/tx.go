@@ -68,7 +68,12 @@ func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx con
 func (s *session) admit(ctx context.Context) (err error) {
 	g := s.guard
 	for _, f := range s.fences {
-		if s.transaction, err = g.admit(ctx, s.tx, f, s.bounds); err != nil {
+		var receipt *guardsql.Receipt
+		if g.dialect == Postgres && s.receipt == nil {
+			receipt = g.receipts.Get()
+			s.receipt = receipt
+		}
+		if s.transaction, err = g.admit(ctx, s.tx, f, s.bounds, receipt); err != nil {
 			return err
 		}
 	}
@@ -111,8 +116,9 @@ type session struct {
 	unbind      func(context.Context) error
 	bounds      guardsql.Bounds
 	transaction int64
-	fenced      bool        // SQLite: the schema has fences
-	place       *place      // MySQL
+	fenced      bool // SQLite: the schema has fences
+	receipt     *guardsql.Receipt
+	unconfirmed bool        // the server may not have seen the rollback, and still lock the receipt
 	placed      atomic.Bool // the place is given back, or never will be
 }
 
@@ -143,7 +149,7 @@ func (g *Guard) run(ctx context.Context, fences []piton.Fence, action string, wo
 	case errors.Is(err, errRefused):
 		return fmt.Errorf("sqlguard: %s: the database refused COMMIT and rolled back: %w", action, err)
 	}
-	return &CommitError{Fence: fences[0], Err: err, transaction: s.transaction, place: s.place}
+	return &CommitError{Fence: fences[0], Err: err, transaction: s.transaction, receipt: s.receipt}
 }
 
 // begin starts a transaction that ends with ctx until stop has returned true.
@@ -208,7 +214,7 @@ func (s *session) end(finish func(context.Context) error) error {
 	case <-done:
 	case <-timer.C:
 	}
-	if s.placed.CompareAndSwap(false, true) || s.place == nil { // from here on a late answer changes nothing
+	if s.placed.CompareAndSwap(false, true) || s.receipt == nil { // from here on a late answer changes nothing
 		select {
 		case err := <-result:
 			return err
@@ -267,10 +273,12 @@ func (s *session) rollback(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.tx.Rollback(); err != nil && !errors.Is(err, sql.ErrTxDone) {
-		return err
+	err := s.tx.Rollback()
+	if errors.Is(err, sql.ErrTxDone) {
+		s.unconfirmed = true
+		return nil
 	}
-	return nil
+	return err
 }
 
 // giveBack returns the connection to the pool as it was, or closes it.
@@ -281,8 +289,8 @@ func (s *session) giveBack(ctx context.Context, err error) {
 		discard(s.conn)
 		return
 	}
-	if s.place != nil && s.placed.CompareAndSwap(false, true) {
-		s.guard.places.giveBack(s.place)
+	if s.receipt != nil && !s.unconfirmed && s.placed.CompareAndSwap(false, true) {
+		s.guard.receipts.Put(s.receipt)
 	}
 	if err := s.unbind(ctx); err != nil {
 		discard(s.conn)

@@ -255,8 +255,8 @@ func TestGuardSealsRunIntoEachOther(t *testing.T) {
 // Whoever starts meanwhile neither waits for open transactions nor holds them up.
 func TestGuardMigrateBesideWriters(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.MySQL {
-			s.exec(t, "INSERT INTO piton_commits VALUES (x'00', 1, 1, NOW() - INTERVAL 2 DAY), (x'ff', 1, 1, NOW() - INTERVAL 2 DAY)")
+		if b.dialect != sqlguard.SQLite {
+			s.exec(t, "INSERT INTO piton_commits VALUES ('!', 1, 1, NOW() - INTERVAL '2' DAY), ('~', 1, 1, NOW() - INTERVAL '2' DAY)")
 			defer func() {
 				var n int
 				if must(t, s.db.QueryRow("SELECT COUNT(*) FROM piton_commits").Scan(&n)); n != 1 {

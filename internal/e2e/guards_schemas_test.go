@@ -55,7 +55,7 @@ func TestOneTableOfMarksInADatabase(t *testing.T) {
 		ctx := t.Context()
 		batch := schemaUser(t, b, dsn, s, "piton_batch")
 		wantLine(t, "a user who may not read the marks", batch.Migrate(ctx), "piton_marks", "grant SELECT")
-		s.exec(t, "GRANT SELECT, INSERT, UPDATE ON piton_marks, numbers TO piton_batch")
+		s.exec(t, "GRANT SELECT, INSERT, UPDATE ON piton_marks, piton_commits, numbers TO piton_batch")
 		must(t, batch.Migrate(ctx))
 
 		old, newer := fence("n:k", 1, "old"), fence("n:k", 2, "new")
@@ -64,7 +64,7 @@ func TestOneTableOfMarksInADatabase(t *testing.T) {
 			t.Errorf("a write under the old fence: %v; want it refused as stale", err)
 		}
 
-		s.exec(t, "DROP TABLE piton_marks")
+		s.exec(t, "DROP TABLE piton_marks, piton_commits")
 		must(t, batch.Migrate(ctx))
 		moved := "ALTER TABLE piton_batch.piton_marks SET SCHEMA public"
 		wantLine(t, "marks in the schema of another user", s.Migrate(ctx), "piton_batch.piton_marks", "search_path", moved)
@@ -105,7 +105,7 @@ func TestMarksOfTenants(t *testing.T) {
 		tenant := schemaUser(t, b, dsn, s, "piton_tenant")
 		ddl, err := sqlguard.New(tenant.db, sqlguard.Postgres)
 		must(t, err)
-		_, err = tenant.db.ExecContext(ctx, strings.Replace(ddl.DDL(), "piton_marks", "piton_tenant.piton_marks", 1))
+		_, err = tenant.db.ExecContext(ctx, strings.ReplaceAll(ddl.DDL(), "piton_", "piton_tenant.piton_"))
 		must(t, err)
 		wantLine(t, "two tables within reach", tenant.Migrate(ctx), "piton_tenant.piton_marks", "public.piton_marks", "drop")
 

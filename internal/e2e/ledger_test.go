@@ -437,7 +437,7 @@ func TestLedgerTakesNoRightsOfWriters(t *testing.T) {
 			return
 		case b.dialect == sqlguard.Postgres:
 			s.exec(t, `DO $$ BEGIN CREATE ROLE piton_writer LOGIN; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$`)
-			s.exec(t, `GRANT SELECT, INSERT, UPDATE ON piton_marks, numbers TO piton_writer`)
+			s.exec(t, `GRANT SELECT, INSERT, UPDATE ON piton_marks, piton_commits, numbers TO piton_writer`)
 		default:
 			s.exec(t, `CREATE USER IF NOT EXISTS piton_writer@'127.0.0.1'`)
 			for _, table := range []string{"piton_marks", "piton_commits", "numbers"} {

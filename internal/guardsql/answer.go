@@ -54,9 +54,9 @@ func Explain(by, action string, err error) error {
 	case err == nil:
 		return nil
 	case sqlerr.MissingTable(err):
-		return fmt.Errorf("%s: %s: the table piton_marks does not exist in this database; call Migrate once, or run the statement that DDL returns: %w", by, action, err)
+		return fmt.Errorf("%s: %s: the table piton_marks or piton_commits does not exist in this database; call Migrate once, or run the statement that DDL returns: %w", by, action, err)
 	case sqlerr.Forbidden(err):
-		return fmt.Errorf("%s: %s: the database user lacks a privilege; it needs SELECT, INSERT and UPDATE on piton_marks: %w", by, action, err)
+		return fmt.Errorf("%s: %s: the database user lacks a privilege; it needs SELECT, INSERT and UPDATE on piton_marks and piton_commits: %w", by, action, err)
 	}
 	return fmt.Errorf("%s: %s: %w", by, action, err)
 }

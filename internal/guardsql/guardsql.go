@@ -35,7 +35,7 @@ var (
 
 // assembled puts statements into those that contain them.
 func assembled(named map[string]string) map[string]string {
-	for _, part := range []string{"create", "admitted", "locked"} { // which admitted contains
+	for _, part := range []string{"create", "create-commits", "admitted", "locked"} { // which admitted contains
 		for whole := range named {
 			named[whole] = strings.ReplaceAll(named[whole], "{{"+part+"}}", named[part])
 		}
@@ -56,9 +56,10 @@ func MigratePostgres(by string, exec func(statement string) error) error {
 	}
 	switch {
 	case err == nil:
+		_ = exec(Postgres["sweep-commits"]) // best effort: the next Migrate tries again
 		return nil
 	case sqlerr.Forbidden(err):
-		return fmt.Errorf("%s: migrate: the database user may not create the table piton_marks, or not read it; let an administrator run the statement that DDL returns and grant SELECT, INSERT and UPDATE on it: %w", by, err)
+		return fmt.Errorf("%s: migrate: the database user may not create the tables piton_marks and piton_commits, or not read them; let an administrator run the statement that DDL returns and grant SELECT, INSERT and UPDATE on them: %w", by, err)
 	}
 	return fmt.Errorf("%s: migrate: creating piton_marks: %w", by, err)
 }

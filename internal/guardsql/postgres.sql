@@ -6,6 +6,15 @@ CREATE TABLE IF NOT EXISTS piton_marks (
     sealed_at timestamptz NOT NULL DEFAULT clock_timestamp()
 )
 
+-- name: create-commits
+CREATE TABLE IF NOT EXISTS piton_commits (
+    writer     bytea NOT NULL,
+    place      integer NOT NULL,
+    operation  bigint NOT NULL,
+    written_at timestamptz NOT NULL DEFAULT now(),
+    PRIMARY KEY (writer, place)
+)
+
 -- Two tables of marks would let a stale write pass: what one role seals, another does
 -- not see. So none is made beside one that is there, nor is one used that hides another.
 -- The lock, the letters of piton as a number, is for two roles that begin at once; behind it
@@ -15,6 +24,7 @@ DO $piton$
 DECLARE
     used regclass := to_regclass('piton_marks');
     other text;
+    home regnamespace;
 BEGIN
     IF current_setting('client_encoding') <> 'UTF8'
         AND NOT (current_setting('client_encoding') = 'SQL_ASCII' AND current_setting('server_encoding') IN ('SQL_ASCII', 'UTF8')) THEN
@@ -43,11 +53,16 @@ BEGIN
             'the search_path %s of user %s reaches two tables of marks, and what is sealed in %s is not seen by those who use %s, so that stale writes would pass; drop the one that is not meant, or take its schema out of the search_path',
             current_setting('search_path'), current_user, (SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace WHERE c.oid = used), other);
     END IF;
+    SELECT relnamespace INTO home FROM pg_class WHERE oid = coalesce(used, to_regclass('piton_marks'));
+    IF NOT EXISTS (SELECT FROM pg_class WHERE relname = 'piton_commits' AND relnamespace = home) THEN
+        PERFORM pg_advisory_xact_lock(482805575534);
+        EXECUTE replace($table${{create-commits}}$table$, 'piton_commits', home::text || '.piton_commits');
+    END IF;
 END
 $piton$
 
 -- name: probe
-SELECT "lock", token, holder, sealed_at FROM piton_marks WHERE false
+SELECT "lock", token, holder, sealed_at, writer, place, operation FROM piton_marks, piton_commits WHERE false
 
 -- name: mark
 SELECT token, holder FROM piton_marks WHERE "lock" = $1
@@ -131,8 +146,30 @@ SELECT (extract(epoch FROM current_setting('lock_timeout')::interval) * 1000)::b
        (extract(epoch FROM current_setting('statement_timeout')::interval) * 1000)::bigint,
        CASE strpos(version(), 'linux') WHEN 0 THEN -1 ELSE coalesce(current_setting('tcp_user_timeout', true)::bigint, -1) END
 
--- name: status
-SELECT coalesce(txid_status($1::bigint), '')
+-- A format string: three parameter numbers and the expression of an admission.
+-- name: receipt
+INSERT INTO piton_commits (writer, place, operation) VALUES ($%d::bytea, $%d::integer, $%d::bigint)
+ON CONFLICT (writer, place) DO UPDATE SET operation = excluded.operation, written_at = excluded.written_at
+RETURNING %s
+
+-- Only the receipt proves a commit. The transaction ID, $4, shows that a missing receipt is
+-- final: either the ID had ended in the snapshot that looked for the receipt, or this server has
+-- not assigned it yet and so has lost the transaction. A standby may just be behind.
+-- name: outcome
+SELECT EXISTS (SELECT FROM piton_commits WHERE writer = $1::bytea AND place = $2::integer AND operation = $3::bigint),
+    CASE WHEN $4::bigint = 0 OR current_setting('transaction_read_only')::boolean THEN false
+        ELSE txid_visible_in_snapshot($4::bigint, txid_current_snapshot()) OR txid_current() <= $4::bigint END
+
+-- name: sweep-commits
+DO $piton$
+BEGIN
+    IF has_table_privilege('piton_commits', 'DELETE') AND NOT current_setting('transaction_read_only')::boolean THEN
+        DELETE FROM piton_commits WHERE (writer, place) IN (
+            SELECT writer, place FROM piton_commits WHERE written_at < now() - interval '1 day'
+            LIMIT 1000 FOR UPDATE SKIP LOCKED);
+    END IF;
+END
+$piton$
 
 -- name: script
 DO $piton$

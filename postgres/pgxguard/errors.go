@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/guardsql"
 	"github.com/pitonlock/piton/sqlguard"
@@ -19,6 +20,7 @@ type CommitError struct {
 	Err   error // the driver's
 
 	transaction int64 // the server's id of it, 0 when that was lost with the answer
+	receipt     *guardsql.Receipt
 }
 
 func (e *CommitError) Error() string {
@@ -55,35 +57,43 @@ const (
 func ConflictOf(err error) Conflict { return sqlguard.ConflictOf(err) }
 
 // Outcome asks the server what became of the transaction that err, a *[CommitError],
-// is about. Only the server that ran the transaction can tell, not one that was
-// promoted since.
+// is about. It reports Committed only if it finds the receipt that the transaction wrote to
+// piton_commits. After a crash or a failover the result describes the current primary.
 //
-// A transaction that was sent whole, by [Guard.Exec] or [Guard.Batch], has its id in
-// the answer. When all of the answer was lost, nobody can tell by the id, and the
-// error wraps [errors.ErrUnsupported]; the data has to tell. It is final as soon as
-// the lock was sealed with a newer fence.
+// If the whole response to [Guard.Exec] or [Guard.Batch] was lost and there is no receipt, the
+// request may still arrive, and the error wraps [errors.ErrUnsupported]. The data is final
+// once the lock has been sealed with a newer fence.
 func (g *Guard) Outcome(ctx context.Context, err error) (Outcome, error) {
 	var lost *CommitError
 	if !errors.As(err, &lost) {
 		return Undecided, fmt.Errorf("pgxguard: outcome: want the *CommitError that Tx, Exec or Batch returned, got: %w", err)
 	}
-	if lost.transaction == 0 {
+	outcome, err := status(ctx, g.pool, lost.receipt, lost.transaction)
+	if err == nil && outcome == Undecided && lost.transaction == 0 {
 		return Undecided, fmt.Errorf("pgxguard: outcome: the id of the transaction was lost with the answer; the data has to tell: %w", errors.ErrUnsupported)
 	}
-	outcome, err := status(ctx, g.pool, lost.transaction)
 	return outcome, guardsql.Explain(by, "outcome", err)
 }
 
-func status(ctx context.Context, q queryer, transaction int64) (Outcome, error) {
-	var text string
-	if err := q.QueryRow(ctx, guardsql.Postgres["status"], transaction).Scan(&text); err != nil {
+func status(ctx context.Context, q queryer, receipt *guardsql.Receipt, transaction int64) (Outcome, error) {
+	var committed, ended bool
+	query, args := receipt.Lookup(transaction)
+	switch err := q.QueryRow(ctx, query, args...).Scan(&committed, &ended); {
+	case err != nil:
 		return Undecided, err
-	}
-	switch text {
-	case "committed":
+	case committed:
 		return Committed, nil
-	case "aborted":
+	case ended:
 		return RolledBack, nil
 	}
 	return Undecided, nil
+}
+
+// recycle reuses receipt if the server has ended its transaction and err leaves no doubt.
+func (g *Guard) recycle(receipt *guardsql.Receipt, conn *pgxpool.Conn, err error) {
+	server := conn.Conn().PgConn()
+	idle := !server.IsClosed() && !server.IsBusy() && server.TxStatus() == 'I'
+	if idle && !errors.Is(err, piton.ErrUnknown) {
+		g.receipts.Put(receipt)
+	}
 }

@@ -28,8 +28,9 @@ type Guard struct {
 	// means 10 s. Set it before the first use.
 	CommitTimeout time.Duration
 
-	pool   *pgxpool.Pool
-	traced bool // by a tracer that is told of statements, and not of those in batches
+	pool     *pgxpool.Pool
+	traced   bool // by a tracer that is told of statements, and not of those in batches
+	receipts guardsql.Receipts
 
 	mu   sync.Mutex
 	end  context.Context // see patient
@@ -52,10 +53,12 @@ func New(pool *pgxpool.Pool) (*Guard, error) {
 	return &Guard{pool: pool, traced: tracer != nil && !batches}, nil
 }
 
-// DDL returns the statement that creates piton_marks, for people who run their
+// DDL returns the statements that create piton_marks and piton_commits, for people who run their
 // migrations themselves. The application's user needs SELECT, INSERT and UPDATE
-// on the table.
-func (g *Guard) DDL() string { return guardsql.Postgres["create"] + ";\n" }
+// on both.
+func (g *Guard) DDL() string {
+	return guardsql.Postgres["create"] + ";\n" + guardsql.Postgres["create-commits"] + ";\n"
+}
 
 // Migrate creates piton_marks when it is missing. It may run at every start and
 // in several processes at once; where the table is there already it needs no

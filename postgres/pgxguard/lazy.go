@@ -20,10 +20,11 @@ import (
 type lazyTx struct {
 	pgx.Tx // nil before
 
-	ctx    context.Context // of the whole transaction
-	conn   *pgxpool.Conn
-	fences []piton.Fence
-	traced bool // statement by statement
+	ctx     context.Context // of the whole transaction
+	conn    *pgxpool.Conn
+	fences  []piton.Fence
+	receipt *guardsql.Receipt
+	traced  bool // statement by statement
 
 	mu     sync.Mutex // for a function with several goroutines, which pgx answers "conn busy"
 	id     int64      // the server's, once admitted
@@ -112,7 +113,7 @@ func (t *lazyTx) send(ctx context.Context, b *pgx.Batch, more func(*pgx.Batch)) 
 		return pgx.FailedBatchResults(b, err)
 	}
 	for i, f := range t.fences {
-		statement, args := limits.First(f, bounds)
+		statement, args := t.receipt.Attach(limits.First(f, bounds))
 		if i > 0 { // the bounds are in force
 			statement, args = guardsql.Admission(f, guardsql.Bounds{})
 		}
@@ -124,7 +125,7 @@ func (t *lazyTx) send(ctx context.Context, b *pgx.Batch, more func(*pgx.Batch)) 
 	return t.conn.SendBatch(ctx, b)
 }
 
-// end rolls back what was not committed and returns the connection to the pool. Whatever comes
+// end rolls back what was not committed. Whatever comes
 // later, as of a goroutine that the function has left behind, is refused: it would be carried out
 // outside of the transaction, or in somebody else's.
 func (t *lazyTx) end(ctx context.Context) {
@@ -136,7 +137,6 @@ func (t *lazyTx) end(ctx context.Context) {
 	if t.Tx != nil {
 		_ = t.Tx.Rollback(ctx) // or closes the connection
 	}
-	t.conn.Release()
 }
 
 func (t *lazyTx) action() string {

@@ -36,8 +36,8 @@ func (g *Guard) Tx(ctx context.Context, f piton.Fence, fn func(ctx context.Conte
 // TxAll is [Guard.Tx] for writes that need several locks: the transaction is admitted
 // under each of the fences, in the order of their locks' names, so that two of them
 // never wait for one another. The error is that of the first one that is refused.
-func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx context.Context, tx pgx.Tx) error) error {
-	fences, err := guardsql.InOrder(by, fences)
+func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx context.Context, tx pgx.Tx) error) (err error) {
+	fences, err = guardsql.InOrder(by, fences)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,12 @@ func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx con
 	if err != nil {
 		return guardsql.Explain(by, t.action(), guardsql.WithCause(ctx, err))
 	}
-	defer func() { t.end(g.patient(ctx)) }() // also when fn panics
+	t.receipt = g.receipts.Get()
+	defer func() { // also when fn panics
+		t.end(g.patient(ctx))
+		g.recycle(t.receipt, t.conn, err)
+		t.conn.Release()
+	}()
 	cut := g.cutBy(ctx, t.conn)
 	defer cut()
 	err = fn(ctx, t)
@@ -71,7 +76,7 @@ func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx con
 	case errors.Is(err, errRefused):
 		return fmt.Errorf("pgxguard: %s: the database refused COMMIT and rolled back: %w", t.action(), err)
 	}
-	return &CommitError{Fence: fences[0], Err: err, transaction: t.id}
+	return &CommitError{Fence: fences[0], Err: err, transaction: t.id, receipt: t.receipt}
 }
 
 // cutBy closes the connection when ctx ends, until cut is called, which tells whether it

@@ -115,8 +115,11 @@ func (g *Guard) whole(ctx context.Context, f piton.Fence, b *pgx.Batch, rows boo
 	}
 	defer g.attend(ctx, conn)()
 	own := context.WithoutCancel(ctx)
-	admission, args := limits.First(f, bounds)
+	receipt := g.receipts.Get()
+	defer func() { g.recycle(receipt, conn, err) }()
+	admission, args := receipt.Attach(limits.First(f, bounds))
 	w := send(own, conn.Conn(), admission, args, b)
+	w.receipt = receipt
 	if w.err == nil && w.callback == nil {
 		return w.tag, nil
 	}
@@ -160,6 +163,7 @@ func (g *Guard) attend(ctx context.Context, conn *pgxpool.Conn) (answered func()
 // whole is a transaction that was sent whole, as far as it was answered.
 type whole struct {
 	conn     *pgx.Conn
+	receipt  *guardsql.Receipt
 	id       int64             // the server's, 0 unless admitted
 	tag      pgconn.CommandTag // of the last statement without a function of its own
 	err      error             // of the connection or the server
@@ -207,7 +211,7 @@ func (w whole) verdict(ctx, own context.Context, f piton.Fence, action string) e
 	case w.neverBegun():
 		return failed()
 	case !inStep || guardsql.InDoubt(w.err):
-		return &CommitError{Fence: f, Err: guardsql.WithCause(ctx, w.err), transaction: w.id}
+		return &CommitError{Fence: f, Err: guardsql.WithCause(ctx, w.err), transaction: w.id, receipt: w.receipt}
 	case w.err == nil:
 		return committedBut(action, w.callback)
 	case errors.As(w.err, &answer), // the server's, so all is rolled back
@@ -215,9 +219,9 @@ func (w whole) verdict(ctx, own context.Context, f piton.Fence, action string) e
 		return failed()
 	}
 	// A function could not read its answer, and pgx has skipped those that follow.
-	switch outcome, err := status(own, w.conn, w.id); {
+	switch outcome, err := status(own, w.conn, w.receipt, w.id); {
 	case err != nil || outcome == Undecided:
-		return &CommitError{Fence: f, Err: errors.Join(w.err, err), transaction: w.id}
+		return &CommitError{Fence: f, Err: errors.Join(w.err, err), transaction: w.id, receipt: w.receipt}
 	case outcome == Committed:
 		return committedBut(action, errors.Join(w.callback, w.err))
 	}

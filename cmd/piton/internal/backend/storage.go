@@ -61,7 +61,7 @@ func OpenGuard(ctx context.Context, raw string) (guard piton.Guard, closeDB func
 // NoTables says why the tables that a URL in that role needs could not be made in db, or
 // that they are there and only a grant is missing.
 func NoTables(db *sql.DB, role, raw string, err error) error {
-	table, grants, redacted := "piton_marks", "SELECT, INSERT and UPDATE on piton_marks", Redact(raw)
+	table, grants, redacted := "piton_marks", "SELECT, INSERT and UPDATE on piton_marks and piton_commits", Redact(raw)
 	if role == "coordinator" {
 		table, grants = "piton_locks", "SELECT, INSERT, UPDATE and DELETE on piton_locks and SELECT and UPDATE on piton_floor"
 	}

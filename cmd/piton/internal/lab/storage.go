@@ -89,7 +89,7 @@ func (s *storage) drop(ctx context.Context, locks []string, dropMarks bool) erro
 	}
 	if dropMarks {
 		tables := []string{"piton_marks"}
-		if s.dialect == sqlguard.MySQL {
+		if s.dialect != sqlguard.SQLite {
 			tables = append(tables, "piton_commits")
 		}
 		errs = append(errs, backend.DropUnused(ctx, s.db, s.dialect, "SELECT count(*) > 0 FROM piton_marks", tables...))
