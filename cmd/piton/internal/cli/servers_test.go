@@ -1,0 +1,356 @@
+//go:build linux
+
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/servertest"
+)
+
+// The commands on coordinators that are servers.
+func TestLocksOnServers(t *testing.T) {
+	t.Parallel()
+	t.Run("Redis", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.SharedRedis(t).URL())
+	})
+	t.Run("Sentinel", func(t *testing.T) {
+		t.Parallel()
+		s := servertest.StartRedisSentinel(t)
+		locksOnServer(t, "redis+sentinel://"+strings.Join(s.Addrs(), ",")+"/"+s.Name)
+	})
+	t.Run("Cluster", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, "redis+cluster://"+strings.Join(servertest.StartRedisCluster(t).Addrs()[:2], ","))
+	})
+	t.Run("Redlock", func(t *testing.T) {
+		t.Parallel()
+		url, servers := startRedlock(t, 5)
+		locksOnServer(t, url)
+		servers[1].Kill(t)
+		servers[3].Pause(t)
+		locksOnServer(t, url)
+		servers[3].Resume(t)
+	})
+	t.Run("etcd", func(t *testing.T) {
+		t.Parallel()
+		endpoints := strings.Join(servertest.StartEtcdCluster(t).Endpoints(), ",")
+		locksOnServer(t, "etcd://"+strings.ReplaceAll(endpoints, "http://", ""))
+	})
+	t.Run("Consul", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.StartConsulCluster(t).Leader(t).URL())
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.SharedPostgres(t).NewDatabase(t).URL())
+	})
+	t.Run("MariaDB", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.SharedMariaDB(t).NewDatabase(t).URL())
+	})
+}
+
+func startRedlock(t *testing.T, n int) (url string, servers []*servertest.Redis) {
+	t.Helper()
+	var addrs []string
+	for range n {
+		s := servertest.StartRedis(t)
+		servers, addrs = append(servers, s), append(addrs, s.Addr())
+	}
+	return "redlock://" + strings.Join(addrs, ","), servers
+}
+
+func locksOnServer(t *testing.T, url string) {
+	log := filepath.Join(t.TempDir(), "breaks")
+	env := []string{"PITON_COORDINATOR=" + url, "PITON_BREAK_LOG=" + log, state(t)}
+	holder := start(t, env, "run", "--ttl", "3s", "--owner", "me", "night shift/7", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	holder.says(&holder.stdout, "\n")
+	token := strings.TrimSpace(holder.stdout.String())
+	piton := func(wantCode int, wantText string, args ...string) {
+		t.Helper()
+		out, err := pitonCommand(env, args...).CombinedOutput()
+		code := 0
+		if exit, ok := err.(*exec.ExitError); ok {
+			code = exit.ExitCode()
+		}
+		if code != wantCode || !strings.Contains(string(out), wantText) {
+			t.Errorf("piton %s: code %d, %q; want %d, %q", strings.Join(args, " "), code, out, wantCode, wantText)
+		}
+	}
+	piton(75, `held by "me" with token `+token, "run", "--no-wait", "night shift/7", "--", "true")
+	piton(0, "me", "show", "night shift/7")
+	left := ", for "
+	if strings.HasPrefix(url, "consul") { // a TTL is a lower bound there
+		piton(0, "up to 6s", "show", "night shift/7")
+		left = "; nothing was broken"
+	}
+	piton(0, "night shift/7", "locks", "night")
+	if !strings.HasPrefix(url, "consul") && !strings.HasPrefix(url, "etcd") { // the one does not know, the other in whole seconds
+		piton(0, "s ago ", "show", "night shift/7")
+		piton(0, "s ago ", "locks", "night")
+	}
+	piton(7, "", "run", "day", "--", "sh", "-c", "exit 7")
+	piton(75, "nothing was broken", "break", "--token", "9007199254740991", "night shift/7")
+	piton(64, `is held by "me" with token `+token+left, "break", "night shift/7")
+	piton(0, "is broken", "break", "--token", token, "night shift/7")
+	piton(0, "is free already", "break", "--token", token, "night shift/7")
+	attempts, err := os.ReadFile(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var outcomes []string
+	for line := range strings.Lines(string(attempts)) {
+		var entry breakEntry
+		if err := json.Unmarshal([]byte(line), &entry); err != nil || entry.Lock != "night shift/7" || entry.User == "" || entry.Time.IsZero() {
+			t.Errorf("%v in the log: %s", err, line)
+		}
+		outcomes = append(outcomes, entry.Outcome)
+		if entry.Present != nil && entry.Present.Owner == "me" {
+			outcomes = append(outcomes, "me")
+		}
+	}
+	if got := strings.Join(outcomes, " "); got != "asked me held me no-token me asked me broken me asked free" {
+		t.Errorf("in the log: %s", got)
+	}
+	piton(0, "", "run", "--wait", "20s", "night shift/7", "--", "sh", "-c", "test $PITON_TOKEN -gt "+token)
+	holder.exits(exitLost) // at its next heartbeat
+	brokenUnseen(t, env...)
+}
+
+// Who waits is woken up by the server, and behind a pooler, which would lose that,
+// looks again and again.
+func TestWaitingOnPostgres(t *testing.T) {
+	server := servertest.SharedPostgres(t)
+	for name, listens := range map[string]string{"directly": "1", "behind a pooler": "0"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := server.NewDatabase(t)
+			url := d.URL()
+			if listens == "0" {
+				url = servertest.StartPgBouncer(t, server).Through(t, url)
+			}
+			listening := func() string {
+				return strings.TrimSpace(d.Query(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'"))
+			}
+			env := []string{"PITON_COORDINATOR=" + url, state(t)}
+			holder := start(t, env, "run", "--ttl", "30s", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+			holder.says(&holder.stdout, "\n")
+			waiter := start(t, env, "run", "--ttl", "30s", "--guard", url, "l", "--", "true")
+			waiter.says(&waiter.stderr, "waiting for lock")
+			if listens != "0" {
+				servertest.Eventually(t, 10*time.Second, func() bool { return listening() == listens }, "a connection that listens")
+			}
+			start(t, env, "break", "l", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
+			broken := time.Now()
+			waiter.exits(0)
+			// Behind a pooler a subscription would seem to work, and be looked after each 5 s.
+			if took := waiter.endedAt.Sub(broken); took > 3*time.Second {
+				t.Errorf("the next holder had ended %v later", took)
+			}
+			if n := listening(); n != "0" {
+				t.Errorf("%s connections listen afterwards", n)
+			}
+		})
+	}
+}
+
+// A minority of servers may be away, and is named.
+func TestRedlockWithDeadServers(t *testing.T) {
+	url, servers := startRedlock(t, 3)
+	run := func() *program {
+		p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "hello")
+		p.exits(0)
+		return p
+	}
+	if s := run().stderr.String(); s != "" {
+		t.Errorf("with all servers: %q", s)
+	}
+	servers[1].Kill(t)
+	if s := run().stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "server 2 of 3 ("+servers[1].Addr()+")") {
+		t.Errorf("with a dead server: %q", s)
+	}
+	servers[0].Kill(t)
+	p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "never")
+	p.exits(exitUnavailable)
+	if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "1 of 3 servers answered, want 2") {
+		t.Errorf("with two dead servers: %q", s)
+	}
+}
+
+// The user of a URL is that of the Sentinels and of the servers, unless it names another for these.
+func TestTheUserBehindSentinel(t *testing.T) {
+	t.Parallel()
+	s := servertest.StartRedisSentinel(t)
+	for _, node := range append(s.Sentinels, s.Primary) {
+		for _, user := range []string{"app", "other"} {
+			node.Command(t, "ACL", "SETUSER", user, "on", ">s3cret", "~*", "&*", "+@all")
+		}
+	}
+	for options, want := range map[string]string{"": "app", "?username=other&password=s3cret": "other"} {
+		client, err := backend.OpenRedis("redis+sentinel://app:s3cret@" + s.Sentinels[0].Addr() + "/" + s.Name + options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		if is, err := client.Do(t.Context(), "ACL", "WHOAMI").Text(); err != nil || is != want {
+			t.Errorf("%s: %q, %v; want %q", options, is, err, want)
+		}
+	}
+}
+
+// What the living nodes of a Cluster have is shown; the one that cannot be asked is named.
+func TestLocksOfACrippledCluster(t *testing.T) {
+	cluster := servertest.StartRedisCluster(t)
+	url := "redis+cluster://" + strings.Join(cluster.Addrs(), ",")
+	b, err := backend.OpenCoordinator(t.Context(), url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	of := map[int]string{}
+	for i := 0; len(of) < 3; i++ {
+		lock := fmt.Sprintf("lock%d", i)
+		if of[cluster.PrimaryOf(t, "{"+lock+"}")] != "" {
+			continue
+		}
+		of[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
+		if _, err := b.Coordinator.Acquire(t.Context(), piton.Request{Lock: lock, Holder: "me", Owner: "me", TTL: time.Hour}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster.Replicas[2].Kill(t)
+	cluster.Primaries[2].Kill(t)
+	for _, format := range [][]string{nil, {"--json"}} {
+		p := start(t, nil, append([]string{"locks", "--coordinator", url}, format...)...)
+		p.exits(exitUnavailable)
+		out, said := p.stdout.String(), p.stderr.String()
+		if !strings.Contains(out, of[0]) || !strings.Contains(out, of[1]) || strings.Contains(out, of[2]) {
+			t.Errorf("%v: %q; want %q and %q", format, out, of[0], of[1])
+		}
+		if strings.Count(said, "\n") != 1 || !strings.Contains(said, "are missing: "+cluster.Primaries[2].Addr()) && !strings.Contains(said, "are missing: dial tcp "+cluster.Primaries[2].Addr()) {
+			t.Errorf("%v: stderr %q; want the node whose locks are missing", format, said)
+		}
+	}
+}
+
+// One node of a Cluster hangs, and no replica has taken over yet. Who asks for a lock of another
+// node is not held up by that; who asks for one of its own is told which node it is.
+func TestShowOnAClusterWithAFrozenNode(t *testing.T) {
+	cluster := servertest.StartRedisCluster(t)
+	for _, node := range cluster.Nodes() {
+		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
+	}
+	env := []string{"PITON_COORDINATOR=redis+cluster://" + strings.Join(cluster.Addrs(), ",")}
+	of := map[int]string{}
+	for i := 0; len(of) < 3; i++ {
+		lock := fmt.Sprintf("lock%d", i)
+		of[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
+	}
+	frozen := cluster.Primaries[1]
+	frozen.Pause(t)
+	for at, lock := range of {
+		began := time.Now()
+		p := start(t, env, "show", lock)
+		if at != 1 {
+			p.exits(0)
+		} else {
+			p.exits(exitUnavailable)
+			if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, frozen.Addr()) {
+				t.Errorf("stderr %q; want it to name %s", s, frozen.Addr())
+			}
+		}
+		if took := p.endedAt.Sub(began); took > 8*time.Second {
+			t.Errorf("it took %v to show a lock of node %d", took, at+1)
+		}
+	}
+	frozen.Resume(t)
+}
+
+// A server that became a replica after the first use is one that is away; when most are,
+// the URL is wrong.
+func TestRedlockWithReplicas(t *testing.T) {
+	url, servers := startRedlock(t, 3)
+	run := func(code int, lines int) {
+		t.Helper()
+		p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "true")
+		p.exits(code)
+		if s := p.stderr.String(); strings.Count(s, "\n") != lines || lines > 0 && !strings.Contains(s, "server 2 of 3 ("+servers[1].Addr()+") is a replica") {
+			t.Errorf("%q; want %d lines", s, lines)
+		}
+	}
+	run(0, 0)
+	host, port, _ := strings.Cut(servers[0].Addr(), ":")
+	servers[1].Command(t, "REPLICAOF", host, port)
+	run(0, 1)
+	servers[2].Command(t, "REPLICAOF", host, port)
+	run(exitUsage, 1)
+}
+
+// Who has the lock at the end of the wait is said, not who had it at its start.
+func TestGivingUpNamesThePresentHolder(t *testing.T) {
+	t.Parallel()
+	env := []string{state(t)}
+	first := start(t, env, "run", "--owner", "first", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	first.says(&first.stdout, "\n")
+	firstToken := strings.TrimSpace(first.stdout.String())
+	second := start(t, env, "run", "--owner", "second", "l", "--", "sh", "-c", "echo ready; exec sleep 60")
+	second.says(&second.stderr, `held by "first"`)
+	waiter := start(t, env, "run", "--wait", "4s", "l", "--", "echo", "never")
+	waiter.says(&waiter.stderr, `held by "first"`)
+	stop(t, waiter) // so that the second gets the lock
+	start(t, env, "break", "l", "--token", firstToken).exits(0)
+	second.says(&second.stdout, "ready")
+	resume(t, waiter)
+	waiter.exits(exitHeld)
+	if s := waiter.stderr.String(); waiter.stdout.String() != "" || strings.Count(s, "\n") != 2 || !strings.Contains(s, `gave up after 4s: lock "l" is held by "second"`) {
+		t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), s)
+	}
+}
+
+// A server that may forget locks is named as such, once, and works.
+func TestServersThatForgetAreNamed(t *testing.T) {
+	for url, why := range map[string]string{
+		servertest.StartRedis(t, "--maxmemory-policy", "allkeys-lru").URL(): "maxmemory-policy is allkeys-lru, ",
+		servertest.StartConsul(t, "-dev").URL():                             "the agent runs with -dev and forgets every lock when it restarts; run it with -data-dir",
+	} {
+		p := start(t, nil, "run", "--coordinator", url, "l", "--", "echo", "hello")
+		p.exits(0)
+		want := fmt.Sprintf("piton: coordinator %s: %s", url, why)
+		if s := p.stderr.String(); p.stdout.String() != "hello\n" || strings.Count(s, "\n") != 1 || !strings.HasPrefix(s, want) {
+			t.Errorf("stdout %q, stderr %q; want %q", p.stdout.String(), s, want)
+		}
+	}
+}
+
+// A fault of the server's version is told to whoever checks it, or loses a lock by it, not at each run.
+func TestFaultsOfAVersionAreToldWhenTheyMatter(t *testing.T) {
+	t.Parallel()
+	url := servertest.SharedEtcd(t).URL()
+	b, err := backend.OpenCoordinator(t.Context(), url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	holder := start(t, []string{state(t)}, "run", "--ttl", "3s", "--coordinator", url, "faults", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	holder.says(&holder.stdout, "\n")
+	if s := holder.stderr.String(); s != "" {
+		t.Errorf("before a loss: %q", s)
+	}
+	start(t, []string{state(t)}, "break", "--coordinator", url, "faults", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
+	holder.exits(exitLost)
+	want := strings.Join(b.Faults, "\n") // none of a present release
+	if s := holder.stderr.String(); strings.Count(s, "\n") != 1+len(b.Faults) || !strings.Contains(s, want) {
+		t.Errorf("after the loss: %q; want also %q", s, want)
+	}
+}
