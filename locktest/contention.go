@@ -80,7 +80,7 @@ func (h Harness) crashedHolder(ctx context.Context, first, next piton.Coordinato
 	if granted := time.Since(sent); granted < g.TTL-margin {
 		return fmt.Errorf("granted to the next %v after the request for %v", granted, g.TTL)
 	}
-	if late := asked.Sub(answered); late > ttl+h.late(ttl)-h.Late+time.Second {
+	if late := asked.Sub(answered); late > ttl+h.late(ttl)-h.ExpiryDelay+time.Second {
 		return fmt.Errorf("still held %v after a grant of %v", late, ttl)
 	}
 	return next.Release(ctx, taken)

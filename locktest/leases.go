@@ -109,8 +109,8 @@ func sealedBeforeUse(ctx context.Context, h Harness) error {
 }
 
 func tokenHeals(ctx context.Context, h Harness) error {
-	if h.Forget == nil {
-		return fmt.Errorf("%w: the harness has no Forget", ErrNotShown)
+	if h.Wipe == nil {
+		return fmt.Errorf("%w: the harness has no Forget", ErrNotChecked)
 	}
 	s := &storage{}
 	l, done, err := h.lockers(ctx, 2, piton.WithGuards(s))
@@ -129,7 +129,7 @@ func tokenHeals(ctx context.Context, h Harness) error {
 		return err
 	}
 	for round := range 2 {
-		if err := h.Forget(ctx); err != nil {
+		if err := h.Wipe(ctx); err != nil {
 			return fmt.Errorf("forget: %w", err)
 		}
 		next, err := l[1].Acquire(ctx, lock)

@@ -38,12 +38,12 @@ type Harness struct {
 
 	// Forget makes the coordinator lose all that it knows while its clients stay
 	// connected, as a flush or a failover does. Without it, on servers that others
-	// use, TokenHeals fails with [ErrNotShown].
-	Forget func(ctx context.Context) error
+	// use, TokenHeals fails with [ErrNotChecked].
+	Wipe func(ctx context.Context) error
 
 	// Left counts what free locks whose names begin with prefix leave for ever:
 	// rows or keys that neither expire nor are collected. Required.
-	Left func(ctx context.Context, prefix string) (int, error)
+	Leftovers func(ctx context.Context, prefix string) (int, error)
 
 	// Prefix begins the names of all locks that the laws take, but for one of a single
 	// byte, so that what they leave can be found; at most 64 bytes. "" means "locktest/".
@@ -56,15 +56,15 @@ type Harness struct {
 	// Late is how long after its end the coordinator may take to notice that a grant
 	// has ended; 0 means 50 ms. With more than one TTL a law could not tell that from a
 	// renewal that counted.
-	Late time.Duration
+	ExpiryDelay time.Duration
 
 	// Twice says that a grant may last twice its TTL, as where the coordinator's TTLs
 	// are lower bounds. Laws that wait for the end of a grant wait as long.
-	Twice bool
+	DoubleTTL bool
 }
 
 // Law is one rule that a coordinator keeps.
-type Law struct {
+type Guarantee struct {
 	Name  string // as in docs/guarantees.md
 	Text  string
 	check func(ctx context.Context, h Harness) error // nil when kept; the error says what was seen
@@ -72,34 +72,34 @@ type Law struct {
 
 // Result is the outcome of one law.
 type Result struct {
-	Law  Law
-	Err  error // nil when the law was kept, or is not promised
-	Took time.Duration
+	Guarantee Guarantee
+	Err       error // nil when the law was kept, or is not promised
+	Took      time.Duration
 
-	// NotPromised says that the law is about something that the coordinator does not
+	// NotApplicable says that the law is about something that the coordinator does not
 	// offer, such as a queue: nothing was checked.
-	NotPromised bool
+	NotApplicable bool
 }
 
 // errNotPromised is returned by laws about an optional interface that is not there.
 var errNotPromised = errors.New("locktest: not promised")
 
-// ErrNotShown is in the error of a law that the harness gives no means to check.
-var ErrNotShown = errors.New("locktest: could not be shown")
+// ErrNotChecked is in the error of a law that the harness gives no means to check.
+var ErrNotChecked = errors.New("locktest: could not be shown")
 
 // late is how long after its end a grant of ttl may still be there.
 func (h Harness) late(ttl time.Duration) time.Duration {
-	if h.Twice {
-		return h.Late + ttl
+	if h.DoubleTTL {
+		return h.ExpiryDelay + ttl
 	}
-	return h.Late
+	return h.ExpiryDelay
 }
 
 // limit ends a law that hangs: some wait several times for a lease to end by itself.
-func (h Harness) limit() time.Duration { return 60*time.Second + 20*(h.TTL+h.Late) }
+func (h Harness) limit() time.Duration { return 60*time.Second + 20*(h.TTL+h.ExpiryDelay) }
 
 // Laws are the laws of coordinators, those of single steps first.
-var Laws = []Law{
+var Guarantees = []Guarantee{
 	{"IdempotentPerHolder", "A holder that asks again gets its grant again with its time started anew, and a token above the floor if it names one.", idempotentPerHolder},
 	{"TokenGrows", "Per lock name, each grant's token is greater than every earlier grant's: across release, expiry, break and clients.", tokenGrows},
 	{"FloorIsHonoured", "A granted token is above the floor and at most MaxToken; a floor that leaves no room is an error and changes nothing.", floorIsHonoured},
@@ -122,9 +122,9 @@ var Laws = []Law{
 // Run checks every law as a subtest of its name.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
-	for _, law := range Laws {
+	for _, law := range Guarantees {
 		t.Run(law.Name, func(t *testing.T) {
-			if r := CheckLaw(t.Context(), law, h); r.Err != nil {
+			if r := CheckGuarantee(t.Context(), law, h); r.Err != nil {
 				t.Errorf("%s\nThe law: %s", r.Err, law.Text)
 			}
 		})
@@ -133,18 +133,18 @@ func Run(t *testing.T, h Harness) {
 
 // Check checks every law, in the order of [Laws]. A law runs for at most 60 s.
 func Check(ctx context.Context, h Harness) []Result {
-	results := make([]Result, 0, len(Laws))
-	for _, law := range Laws {
-		results = append(results, CheckLaw(ctx, law, h))
+	results := make([]Result, 0, len(Guarantees))
+	for _, law := range Guarantees {
+		results = append(results, CheckGuarantee(ctx, law, h))
 	}
 	return results
 }
 
-// CheckLaw checks one law. It runs for at most 60 s.
-func CheckLaw(ctx context.Context, law Law, h Harness) Result {
+// CheckGuarantee checks one law. It runs for at most 60 s.
+func CheckGuarantee(ctx context.Context, law Guarantee, h Harness) Result {
 	start := time.Now()
-	if h.New == nil || h.Left == nil {
-		return Result{Law: law, Err: errors.New("locktest: the harness is incomplete; New and Left are required")}
+	if h.New == nil || h.Leftovers == nil {
+		return Result{Guarantee: law, Err: errors.New("locktest: the harness is incomplete; New and Left are required")}
 	}
 	if h.TTL <= 0 {
 		h.TTL = 300 * time.Millisecond
@@ -160,16 +160,16 @@ func CheckLaw(ctx context.Context, law Law, h Harness) Result {
 	if h.Prefix == "" {
 		h.Prefix = "locktest/"
 	}
-	if h.Late <= 0 {
-		h.Late = 50 * time.Millisecond
+	if h.ExpiryDelay <= 0 {
+		h.ExpiryDelay = 50 * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.limit())
 	defer cancel()
 	err := law.check(ctx, h)
 	if errors.Is(err, errNotPromised) {
-		return Result{Law: law, NotPromised: true, Took: time.Since(start)}
+		return Result{Guarantee: law, NotApplicable: true, Took: time.Since(start)}
 	}
-	return Result{Law: law, Err: err, Took: time.Since(start)}
+	return Result{Guarantee: law, Err: err, Took: time.Since(start)}
 }
 
 // clients opens n clients. close ends them and must be called.

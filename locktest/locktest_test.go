@@ -113,10 +113,10 @@ func (l *leaked) end() {
 
 func harness(c piton.Coordinator) locktest.Harness {
 	return locktest.Harness{
-		New:    func(context.Context) (piton.Coordinator, error) { return c, nil },
-		Forget: func(context.Context) error { return nil },
-		Left:   func(context.Context, string) (int, error) { return 0, nil },
-		TTL:    100 * time.Millisecond,
+		New:       func(context.Context) (piton.Coordinator, error) { return c, nil },
+		Wipe:      func(context.Context) error { return nil },
+		Leftovers: func(context.Context, string) (int, error) { return 0, nil },
+		TTL:       100 * time.Millisecond,
 	}
 }
 
@@ -134,7 +134,7 @@ func TestLawsFindMistakes(t *testing.T) {
 			m.spoil(b, c)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
-			err := locktest.CheckLaw(ctx, law(t, m.law), harness(b)).Err
+			err := locktest.CheckGuarantee(ctx, law(t, m.law), harness(b)).Err
 			if err == nil {
 				t.Fatal("the law is said to be kept")
 			}
@@ -145,15 +145,15 @@ func TestLawsFindMistakes(t *testing.T) {
 	}
 }
 
-func law(t *testing.T, name string) locktest.Law {
+func law(t *testing.T, name string) locktest.Guarantee {
 	t.Helper()
-	for _, law := range locktest.Laws {
+	for _, law := range locktest.Guarantees {
 		if law.Name == name {
 			return law
 		}
 	}
 	t.Fatalf("there is no law %s", name)
-	return locktest.Law{}
+	return locktest.Guarantee{}
 }
 
 // plain is a coordinator that offers no more than it has to, and can forget.
@@ -175,7 +175,7 @@ func TestOptionalInterfacesAreOptional(t *testing.T) {
 	p := &plain{}
 	p.Store(memlock.New())
 	h := harness(p)
-	h.Forget = func(context.Context) error { p.Store(memlock.New()); return nil }
+	h.Wipe = func(context.Context) error { p.Store(memlock.New()); return nil }
 	locktest.Run(t, h)
 }
 
@@ -190,8 +190,8 @@ func TestWhatIsLeftIsReported(t *testing.T) {
 		{1, nil, "left 1 for ever"},
 		{0, io.ErrUnexpectedEOF, "unexpected EOF"},
 	} {
-		h.Left = func(context.Context, string) (int, error) { return test.left, test.err }
-		err := locktest.CheckLaw(t.Context(), law(t, "NothingLeft"), h).Err
+		h.Leftovers = func(context.Context, string) (int, error) { return test.left, test.err }
+		err := locktest.CheckGuarantee(t.Context(), law(t, "NothingLeft"), h).Err
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%d, %v: got %v; want %q", test.left, test.err, err, test.want)
 		}
@@ -201,17 +201,17 @@ func TestWhatIsLeftIsReported(t *testing.T) {
 // Without Forget, as on servers that others use, one law is not shown.
 func TestWithoutForget(t *testing.T) {
 	h := harness(memlock.New())
-	h.Forget = nil
+	h.Wipe = nil
 	for _, r := range locktest.Check(t.Context(), h) {
 		switch {
-		case r.Took < 0 || r.Law.Name == "":
+		case r.Took < 0 || r.Guarantee.Name == "":
 			t.Errorf("%+v", r)
-		case r.Law.Name == "TokenHeals":
-			if !errors.Is(r.Err, locktest.ErrNotShown) {
-				t.Errorf("%s: %v; want ErrNotShown", r.Law.Name, r.Err)
+		case r.Guarantee.Name == "TokenHeals":
+			if !errors.Is(r.Err, locktest.ErrNotChecked) {
+				t.Errorf("%s: %v; want ErrNotShown", r.Guarantee.Name, r.Err)
 			}
 		case r.Err != nil:
-			t.Errorf("%s: %v", r.Law.Name, r.Err)
+			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
 		}
 	}
 }
@@ -219,14 +219,14 @@ func TestWithoutForget(t *testing.T) {
 func TestCheckNeedsAWholeHarness(t *testing.T) {
 	for _, r := range locktest.Check(t.Context(), locktest.Harness{}) {
 		if r.Err == nil || !strings.Contains(r.Err.Error(), "incomplete") {
-			t.Errorf("%s: %v", r.Law.Name, r.Err)
+			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
 		}
 	}
 	h := harness(memlock.New())
 	h.New = func(context.Context) (piton.Coordinator, error) { return nil, io.ErrUnexpectedEOF }
 	for _, r := range locktest.Check(t.Context(), h) {
 		if !errors.Is(r.Err, io.ErrUnexpectedEOF) {
-			t.Errorf("%s: %v", r.Law.Name, r.Err)
+			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
 		}
 	}
 }
@@ -237,15 +237,15 @@ func TestWhatIsNotOfferedIsNotPromised(t *testing.T) {
 	plain := struct{ piton.Coordinator }{memlock.New()}
 	h.New = func(context.Context) (piton.Coordinator, error) { return plain, nil }
 	for name, want := range map[string]bool{"FirstComeFirstServed": true, "WakeUp": true, "ReleaseOnlyOwn": false} {
-		if r := locktest.CheckLaw(t.Context(), law(t, name), h); r.Err != nil || r.NotPromised != want {
-			t.Errorf("%s: %v, not promised: %v", name, r.Err, r.NotPromised)
+		if r := locktest.CheckGuarantee(t.Context(), law(t, name), h); r.Err != nil || r.NotApplicable != want {
+			t.Errorf("%s: %v, not promised: %v", name, r.Err, r.NotApplicable)
 		}
 	}
 }
 
 // Every law is there for a mistake that somebody can make.
 func TestEveryLawHasAMistake(t *testing.T) {
-	for _, law := range locktest.Laws {
+	for _, law := range locktest.Guarantees {
 		found := law.Name == "SealedBeforeUse" // kept by piton itself, see its tests
 		for _, m := range mistakes {
 			found = found || m.law == law.Name

@@ -231,7 +231,7 @@ func nothingLeft(ctx context.Context, h Harness) error {
 	if err != nil {
 		return err
 	}
-	left, err := h.Left(ctx, prefix)
+	left, err := h.Leftovers(ctx, prefix)
 	switch {
 	case err != nil:
 		return fmt.Errorf("counting what is left: %w", err)

@@ -109,7 +109,7 @@ func (l *line) Release(ctx context.Context, g piton.Grant) error {
 }
 
 func TestAFairQueue(t *testing.T) {
-	if err := locktest.CheckLaw(t.Context(), law(t, "FirstComeFirstServed"), harness(newLine(""))).Err; err != nil {
+	if err := locktest.CheckGuarantee(t.Context(), law(t, "FirstComeFirstServed"), harness(newLine(""))).Err; err != nil {
 		t.Error(err)
 	}
 }
@@ -126,7 +126,7 @@ func TestQueuesThatAreUnfair(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
-			err := locktest.CheckLaw(ctx, law(t, "FirstComeFirstServed"), harness(newLine(mistake))).Err
+			err := locktest.CheckGuarantee(ctx, law(t, "FirstComeFirstServed"), harness(newLine(mistake))).Err
 			if err == nil {
 				t.Fatal("the law is said to be kept")
 			}

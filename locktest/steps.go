@@ -213,7 +213,7 @@ func renewOnlyOwn(ctx context.Context, h Harness) error {
 		return fmt.Errorf("renewal of one's own grant: %v for %v, %v", again.Fence, again.TTL, err)
 	}
 	over := h.TTL + 50*time.Millisecond // a coordinator that has not noticed has to refuse, too
-	if h.Twice {                        // it has not ended before it was noticed
+	if h.DoubleTTL {                    // it has not ended before it was noticed
 		over += h.late(h.TTL)
 	}
 	pass(ctx, over)

@@ -15,9 +15,9 @@ import (
 func TestLaws(t *testing.T) {
 	c := memlock.New()
 	locktest.Run(t, locktest.Harness{
-		New:    func(context.Context) (piton.Coordinator, error) { return c, nil },
-		Forget: func(context.Context) error { c.Forget(); return nil },
-		Left: func(_ context.Context, prefix string) (int, error) {
+		New:  func(context.Context) (piton.Coordinator, error) { return c, nil },
+		Wipe: func(context.Context) error { c.Forget(); return nil },
+		Leftovers: func(_ context.Context, prefix string) (int, error) {
 			list, err := c.List(context.Background(), prefix, 0)
 			return len(list), err
 		},

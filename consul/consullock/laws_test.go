@@ -30,13 +30,13 @@ func laws(t *testing.T, servers ...*servertest.Consul) {
 		New: func(context.Context) (piton.Coordinator, error) {
 			return connect(servers[int(n.Add(1))%len(servers)].Addr())
 		},
-		Forget: func(ctx context.Context) error {
+		Wipe: func(ctx context.Context) error {
 			_, err := admin.consul.KV().DeleteTree("piton/", write(ctx))
 			return err
 		},
-		Left:  admin.kept,
-		TTL:   time.Second, // the shortest that the servers of tests allow
-		Twice: consullock.Traits().Twice,
-		Late:  time.Second,
+		Leftovers:   admin.kept,
+		TTL:         time.Second, // the shortest that the servers of tests allow
+		DoubleTTL:   consullock.Traits().Twice,
+		ExpiryDelay: time.Second,
 	})
 }

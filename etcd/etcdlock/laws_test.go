@@ -17,12 +17,12 @@ func TestLaws(t *testing.T) {
 	admin := open(t, server.Endpoint())
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return connect(server.Endpoint()) },
-		Forget: func(ctx context.Context) error {
+		Wipe: func(ctx context.Context) error {
 			_, err := admin.etcd.Delete(ctx, "piton/", clientv3.WithPrefix())
 			return err
 		},
-		Left: admin.kept,
-		TTL:  time.Second, // the shortest that etcd has
-		Late: etcdlock.Traits().Late,
+		Leftovers:   admin.kept,
+		TTL:         time.Second, // the shortest that etcd has
+		ExpiryDelay: etcdlock.Traits().Late,
 	})
 }

@@ -51,11 +51,11 @@ func etcdLaws(t *testing.T, endpoints ...string) {
 	admin := onEtcd(t, endpoints...)
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return connectEtcd(endpoints) },
-		Forget: func(ctx context.Context) error {
+		Wipe: func(ctx context.Context) error {
 			_, err := admin.etcd.Delete(ctx, "piton/", clientv3.WithPrefix())
 			return err
 		},
-		Left: func(ctx context.Context, prefix string) (int, error) {
+		Leftovers: func(ctx context.Context, prefix string) (int, error) {
 			left, err := admin.etcd.Get(ctx, "piton/lock/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 			if err != nil {
 				return 0, err
@@ -66,8 +66,8 @@ func etcdLaws(t *testing.T, endpoints ...string) {
 			}
 			return int(left.Count + far.Count), nil
 		},
-		TTL:  time.Second,
-		Late: etcdlock.Traits().Late,
+		TTL:         time.Second,
+		ExpiryDelay: etcdlock.Traits().Late,
 	})
 }
 

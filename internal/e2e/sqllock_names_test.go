@@ -55,16 +55,16 @@ func namesAreExact(t *testing.T, b sqlBackend, dsn, confused string) {
 	if err := c.db.QueryRowContext(t.Context(), "SELECT COUNT(*) FROM t WHERE "+confused).Scan(&found); err != nil || found != 1 {
 		t.Fatalf("%d rows where %s, %v; the database has not this collation", found, confused, err)
 	}
-	for _, law := range locktest.Laws {
+	for _, law := range locktest.Guarantees {
 		if law.Name != "OddNames" {
 			continue
 		}
-		r := locktest.CheckLaw(t.Context(), law, locktest.Harness{
-			New:  func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
-			Left: func(context.Context, string) (int, error) { return 0, nil },
+		r := locktest.CheckGuarantee(t.Context(), law, locktest.Harness{
+			New:       func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
+			Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 		})
-		if r.Err != nil || r.NotPromised {
-			t.Errorf("not promised: %v, %v", r.NotPromised, r.Err)
+		if r.Err != nil || r.NotApplicable {
+			t.Errorf("not promised: %v, %v", r.NotApplicable, r.Err)
 		}
 	}
 	var grants []piton.Grant

@@ -71,11 +71,11 @@ func eachSQLLock(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string,
 func TestSQLLockLaws(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, admin sqlClient) {
 		locktest.Run(t, locktest.Harness{
-			New:    func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
-			Forget: admin.forget,
+			New:  func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
+			Wipe: admin.forget,
 			// Rows are collected ten minutes after their release; see
 			// TestSQLLockRowsAreCollected.
-			Left: func(context.Context, string) (int, error) { return 0, nil },
+			Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 		})
 	})
 }
@@ -91,10 +91,10 @@ func TestSQLLockStrictLaws(t *testing.T) {
 			return
 		}
 		locktest.Run(t, locktest.Harness{
-			New:    func(context.Context) (piton.Coordinator, error) { return b.client(dsn, sqllock.WithStrictExpiry()) },
-			Twice:  true,
-			Forget: admin.forget,
-			Left:   func(context.Context, string) (int, error) { return 0, nil },
+			New:       func(context.Context) (piton.Coordinator, error) { return b.client(dsn, sqllock.WithStrictExpiry()) },
+			DoubleTTL: true,
+			Wipe:      admin.forget,
+			Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 		})
 	})
 }
@@ -122,8 +122,8 @@ func TestSQLLockSharesAFile(t *testing.T) {
 					}
 					return sqlitelock.Open(path)
 				},
-				Forget: sqlClient{plain, db}.forget,
-				Left:   func(context.Context, string) (int, error) { return 0, nil },
+				Wipe:      sqlClient{plain, db}.forget,
+				Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 			})
 		})
 	}
@@ -356,11 +356,11 @@ func TestSQLLockBehindATransactionPooler(t *testing.T) {
 			defer func() { must(t, admin.Close()) }()
 			locktest.Run(t, locktest.Harness{
 				New: func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
-				Forget: func(ctx context.Context) error {
+				Wipe: func(ctx context.Context) error {
 					_, err := admin.db.ExecContext(ctx, "DELETE FROM piton_locks")
 					return err
 				},
-				Left: func(context.Context, string) (int, error) { return 0, nil },
+				Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 			})
 		})
 	}

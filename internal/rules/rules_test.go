@@ -214,7 +214,7 @@ func TestEveryLawIsInTheGuarantees(t *testing.T) {
 
 func lawTexts() map[string]string {
 	laws := map[string]string{}
-	for _, law := range locktest.Laws {
+	for _, law := range locktest.Guarantees {
 		laws[law.Name] = law.Text
 	}
 	for _, law := range guardtest.Laws {

@@ -86,13 +86,13 @@ func TestLawsUnderStrictExpiry(t *testing.T) {
 func laws(t *testing.T, twice bool, opts ...pgxlock.Option) {
 	admin, dsn := fresh(t)
 	locktest.Run(t, locktest.Harness{
-		New:   func(context.Context) (piton.Coordinator, error) { return open(dsn, opts...) },
-		Twice: twice,
-		Forget: func(ctx context.Context) error {
+		New:       func(context.Context) (piton.Coordinator, error) { return open(dsn, opts...) },
+		DoubleTTL: twice,
+		Wipe: func(ctx context.Context) error {
 			_, err := admin.pool.Exec(ctx, "DELETE FROM piton_locks; UPDATE piton_floor SET token = 0")
 			return err
 		},
-		Left: func(context.Context, string) (int, error) { return 0, nil }, // see sqllock
+		Leftovers: func(context.Context, string) (int, error) { return 0, nil }, // see sqllock
 	})
 }
 

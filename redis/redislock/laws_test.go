@@ -87,10 +87,10 @@ func laws(t *testing.T, open func(user, password string) redis.UniversalClient, 
 		t.Run(name, func(t *testing.T) {
 			locktest.Run(t, locktest.Harness{
 				New: func(context.Context) (piton.Coordinator, error) { return connect() },
-				Forget: func(ctx context.Context) error {
+				Wipe: func(ctx context.Context) error {
 					return onPrimaries(ctx, admin, func(ctx context.Context, r redis.Cmdable) error { return r.FlushAll(ctx).Err() })
 				},
-				Left: func(ctx context.Context, prefix string) (int, error) { return left(ctx, admin, prefix) },
+				Leftovers: func(ctx context.Context, prefix string) (int, error) { return left(ctx, admin, prefix) },
 			})
 		})
 	}

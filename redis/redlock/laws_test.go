@@ -46,7 +46,7 @@ func laws(t *testing.T, servers, living []*servertest.Redis, user, password stri
 	admin := open(t, living)
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return connectAs(servers, user, password) },
-		Forget: func(ctx context.Context) error {
+		Wipe: func(ctx context.Context) error {
 			for _, client := range admin.clients {
 				if len(living) == len(servers) {
 					must(t, client.FlushAll(ctx).Err())
@@ -59,7 +59,7 @@ func laws(t *testing.T, servers, living []*servertest.Redis, user, password stri
 			}
 			return nil
 		},
-		Left: func(ctx context.Context, prefix string) (left int, err error) {
+		Leftovers: func(ctx context.Context, prefix string) (left int, err error) {
 			for _, client := range admin.clients {
 				for keys := client.Scan(ctx, 0, "piton:*", 1000).Iterator(); keys.Next(ctx); {
 					ttl, err := client.PTTL(ctx, keys.Val()).Result()

@@ -42,12 +42,12 @@ func TestLaws(t *testing.T) {
 	}
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return sqlitelock.Open(path) },
-		Forget: func(ctx context.Context) error {
+		Wipe: func(ctx context.Context) error {
 			_, err := db.ExecContext(ctx, "DELETE FROM piton_locks WHERE lock NOT LIKE 'free%'; UPDATE piton_floor SET token = 0")
 			return err
 		},
 		// Rows with a huge token, which a law demands, are kept by themselves.
-		Left: func(ctx context.Context, _ string) (left int, err error) {
+		Leftovers: func(ctx context.Context, _ string) (left int, err error) {
 			err = db.QueryRowContext(ctx, "SELECT MAX(0, COUNT(*) - ?) FROM piton_locks WHERE token < 1 << 52", bound+1).Scan(&left)
 			return left, err
 		},

@@ -99,8 +99,8 @@ func (c *checkCmd) Run(ctx context.Context) (err error) {
 	}
 	outcome := checkJSON{Coordinator: b.Redacted, Kept: true, Warnings: warnings, GivesUp: b.Traits.GiveUp}
 	out := tabwriter.NewWriter(os.Stdout, 24, 8, 2, ' ', 0)
-	for _, law := range locktest.Laws {
-		r := locktest.CheckLaw(ctx, law, h)
+	for _, law := range locktest.Guarantees {
+		r := locktest.CheckGuarantee(ctx, law, h)
 		if ctx.Err() != nil {
 			return interrupted(ctx, "; what was made is removed")
 		}
@@ -109,7 +109,7 @@ func (c *checkCmd) Run(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		l := lawJSON{Law: law.Name, Text: law.Text, Kept: r.Err == nil, Absent: r.NotPromised, Took: r.Took.Milliseconds()}
+		l := lawJSON{Law: law.Name, Text: law.Text, Kept: r.Err == nil, Absent: r.NotApplicable, Took: r.Took.Milliseconds()}
 		if r.Err != nil {
 			l.Error, l.Advice = backend.Scrub(r.Err, c.Coordinator).Error(), advice[law.Name]
 			outcome.Kept = false
@@ -162,7 +162,7 @@ func (l lawJSON) print(out *tabwriter.Writer) {
 func (c *checkCmd) harness(ctx context.Context, b backend.Backend, prefix string) (locktest.Harness, error) {
 	var clients sync.Map // by coordinator: what closes it
 	h := locktest.Harness{
-		Prefix: prefix, Late: b.Traits.Late, Twice: b.Traits.Twice, Left: b.Traces.Kept,
+		Prefix: prefix, ExpiryDelay: b.Traits.Late, DoubleTTL: b.Traits.Twice, Leftovers: b.Traces.Kept,
 		New: func(ctx context.Context) (piton.Coordinator, error) {
 			own, err := backend.OpenCoordinator(ctx, c.Coordinator)
 			if err == nil {
@@ -178,7 +178,7 @@ func (c *checkCmd) harness(ctx context.Context, b backend.Backend, prefix string
 			return end.(func() error)()
 		},
 		// What the coordinator knows of the check's own locks is all that it may forget.
-		Forget: func(ctx context.Context) error { return b.Traces.Sweep(ctx, prefix) },
+		Wipe: func(ctx context.Context) error { return b.Traces.Sweep(ctx, prefix) },
 	}
 	ctx, cancel := context.WithTimeout(ctx, backend.ReachTimeout)
 	defer cancel()

@@ -71,7 +71,7 @@ func checkOfSound(t *testing.T, url string) (end func()) {
 				t.Errorf("%s: %s", l.Law, l.Error)
 			}
 		}
-		if len(outcome.Laws) != len(locktest.Laws) || !outcome.Kept || outcome.GivesUp == "" {
+		if len(outcome.Laws) != len(locktest.Guarantees) || !outcome.Kept || outcome.GivesUp == "" {
 			t.Errorf("%d laws, kept %v, %q is given up", len(outcome.Laws), outcome.Kept, outcome.GivesUp)
 		}
 		nothingLeft(t, url)
@@ -252,13 +252,13 @@ func TestAnInterruptedCallIsNotAnOutage(t *testing.T) {
 
 // Whatever law does not hold, there is a paragraph on what to change.
 func TestEveryLawHasAnAdvice(t *testing.T) {
-	for _, law := range locktest.Laws {
+	for _, law := range locktest.Guarantees {
 		if len(advice[law.Name]) < 40 {
 			t.Errorf("%s: %q", law.Name, advice[law.Name])
 		}
 	}
-	if len(advice) != len(locktest.Laws) {
-		t.Errorf("%d paragraphs for %d laws", len(advice), len(locktest.Laws))
+	if len(advice) != len(locktest.Guarantees) {
+		t.Errorf("%d paragraphs for %d laws", len(advice), len(locktest.Guarantees))
 	}
 }
 
