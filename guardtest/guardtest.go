@@ -70,19 +70,19 @@ type Harness struct {
 
 	// Patience is how long a law watches a call before it takes it to be waiting;
 	// 0 means 200 ms.
-	Patience time.Duration
+	BlockedAfter time.Duration
 }
 
 // unhindered is how long a call may take that waits for nobody, on a busy machine, too.
 func (h Harness) unhindered() time.Duration {
 	if h.OneWriter { // where it does wait
-		return h.Patience
+		return h.BlockedAfter
 	}
-	return 20 * h.Patience
+	return 20 * h.BlockedAfter
 }
 
 // Law is one rule that a guard keeps.
-type Law struct {
+type Guarantee struct {
 	Name  string // as in docs/guarantees.md
 	Text  string
 	Check func(ctx context.Context, h Harness) error // nil when kept; the error says what was seen
@@ -90,9 +90,9 @@ type Law struct {
 
 // Result is the outcome of one law.
 type Result struct {
-	Law  Law
-	Err  error // nil when the law was kept
-	Took time.Duration
+	Guarantee Guarantee
+	Err       error // nil when the law was kept
+	Took      time.Duration
 }
 
 // limit ends a law that hangs.
@@ -101,7 +101,7 @@ const limit = 30 * time.Second
 // Run checks every law as a subtest of its name.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
-	for _, law := range Laws {
+	for _, law := range Guarantees {
 		t.Run(law.Name, func(t *testing.T) {
 			if r := check(t.Context(), law, h); r.Err != nil {
 				t.Errorf("%s\nThe law: %s", r.Err, law.Text)
@@ -113,22 +113,22 @@ func Run(t *testing.T, h Harness) {
 // Check checks every law, in the order of [Laws], and never panics on account of
 // a storage that misbehaves. A law runs for at most 30 s.
 func Check(ctx context.Context, h Harness) []Result {
-	results := make([]Result, 0, len(Laws))
-	for _, law := range Laws {
+	results := make([]Result, 0, len(Guarantees))
+	for _, law := range Guarantees {
 		results = append(results, check(ctx, law, h))
 	}
 	return results
 }
 
-func check(ctx context.Context, law Law, h Harness) Result {
+func check(ctx context.Context, law Guarantee, h Harness) Result {
 	start := time.Now()
-	r := Result{Law: law}
+	r := Result{Guarantee: law}
 	if h.Open == nil || h.Marks == nil || h.InUse == nil {
 		r.Err = errors.New("guardtest: the harness is incomplete; Open, Marks and InUse are required")
 		return r
 	}
-	if h.Patience <= 0 {
-		h.Patience = 200 * time.Millisecond
+	if h.BlockedAfter <= 0 {
+		h.BlockedAfter = 200 * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -138,7 +138,7 @@ func check(ctx context.Context, law Law, h Harness) Result {
 }
 
 // Laws are the laws of guards, in the order in which they build on each other.
-var Laws = []Law{
+var Guarantees = []Guarantee{
 	{"SealedBeforeUse", "A seal that returned nil has recorded exactly its fence; a fence that was not sealed, or is newer than the mark, is not admitted and moves nothing.", sealedBeforeUse},
 	{"StorageDecides", "Once a storage has recorded fence g, no write with another fence f < g, or f = g of another holder, commits. Check and write are one atomic step.", storageDecides},
 	{"NoReadHole", "What a holder reads from a guarded storage after its seal is not changed by any earlier holder before this holder's writes commit.", noReadHole},

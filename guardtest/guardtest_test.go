@@ -174,8 +174,8 @@ func (t *memTx) Rollback(context.Context) error {
 
 func (s *storage) harness() guardtest.Harness {
 	return guardtest.Harness{
-		Patience: 50 * time.Millisecond,
-		Open:     func(context.Context) (guardtest.Store, error) { return s, nil },
+		BlockedAfter: 50 * time.Millisecond,
+		Open:         func(context.Context) (guardtest.Store, error) { return s, nil },
 		Marks: func(_ context.Context, prefix string) (n int, err error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -224,8 +224,8 @@ func TestLawsFindFaults(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				for _, r := range guardtest.Check(t.Context(), newStorage(fault).harness()) {
-					if r.Err == nil && slices.Contains(laws, r.Law.Name) {
-						t.Errorf("%s did not notice", r.Law.Name)
+					if r.Err == nil && slices.Contains(laws, r.Guarantee.Name) {
+						t.Errorf("%s did not notice", r.Guarantee.Name)
 					}
 				}
 			})
@@ -235,12 +235,12 @@ func TestLawsFindFaults(t *testing.T) {
 
 func TestIncompleteHarness(t *testing.T) {
 	results := guardtest.Check(t.Context(), guardtest.Harness{})
-	if len(results) != len(guardtest.Laws) {
-		t.Fatalf("%d results for %d laws", len(results), len(guardtest.Laws))
+	if len(results) != len(guardtest.Guarantees) {
+		t.Fatalf("%d results for %d laws", len(results), len(guardtest.Guarantees))
 	}
 	for _, r := range results {
-		if r.Err == nil || r.Law.Text == "" {
-			t.Errorf("%s: %v; want the harness refused and a text", r.Law.Name, r.Err)
+		if r.Err == nil || r.Guarantee.Text == "" {
+			t.Errorf("%s: %v; want the harness refused and a text", r.Guarantee.Name, r.Err)
 		}
 	}
 }

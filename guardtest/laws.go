@@ -147,7 +147,7 @@ func openTransaction(ctx context.Context, h Harness, s []Store) error {
 	}
 	sealed := make(chan error, 1)
 	go func() { sealed <- s[1].Seal(ctx, young) }()
-	if returned, err := within(ctx, h.Patience, sealed); returned {
+	if returned, err := within(ctx, h.BlockedAfter, sealed); returned {
 		if err != nil {
 			return fmt.Errorf("seal against an open transaction: %w", err)
 		}

@@ -129,7 +129,7 @@ func sealsGetThrough(ctx context.Context, h Harness) error {
 				}
 				next <- tx
 			}()
-			returned, err := within(ctx, h.Patience/10, sealed)
+			returned, err := within(ctx, h.BlockedAfter/10, sealed)
 			_ = open.Rollback(ctx)
 			open = <-next
 			if !returned && open != nil {

@@ -217,7 +217,7 @@ func lawTexts() map[string]string {
 	for _, law := range locktest.Guarantees {
 		laws[law.Name] = law.Text
 	}
-	for _, law := range guardtest.Laws {
+	for _, law := range guardtest.Guarantees {
 		laws[law.Name] = law.Text
 	}
 	return laws

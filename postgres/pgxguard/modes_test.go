@@ -58,8 +58,8 @@ func TestLaws(t *testing.T) {
 			Marks: func(ctx context.Context, prefix string) (n int, err error) {
 				return n, direct.pool.QueryRow(ctx, `SELECT count(*) FROM piton_marks WHERE starts_with("lock", $1)`, prefix).Scan(&n)
 			},
-			InUse:    func(s guardtest.Store) int { return int(s.(lawStore).pool.Stat().AcquiredConns()) },
-			Patience: time.Second, // connecting is included
+			InUse:        func(s guardtest.Store) int { return int(s.(lawStore).pool.Stat().AcquiredConns()) },
+			BlockedAfter: time.Second, // connecting is included
 		})
 	})
 }

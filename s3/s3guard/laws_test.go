@@ -20,7 +20,7 @@ func TestLaws(t *testing.T) {
 	bucket := server.NewBucket(t)
 	admin, _ := connect(server.Endpoint())
 	guardtest.Run(t, guardtest.Harness{
-		Patience: time.Second, // a few requests, on a machine that is busy
+		BlockedAfter: time.Second, // a few requests, on a machine that is busy
 		Open: func(ctx context.Context) (guardtest.Store, error) {
 			client, transport := connect(server.Endpoint())
 			guard, err := s3guard.New(client, bucket, "")
