@@ -16,7 +16,7 @@ import (
 )
 
 // storage is the smallest guarded storage: maps in memory. Its faults are the
-// mistakes that the laws exist to find.
+// bugs that the suite must detect.
 type storage struct {
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when a transaction ends
@@ -101,7 +101,7 @@ func (s *storage) Begin(ctx context.Context, f piton.Fence) (guardtest.Tx, error
 	lock := s.name(f.Lock)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.has("serialises writers") && s.open[lock] > 0 || !s.has("starves seals") && s.waiting[lock] > 0 {
+	for s.has("serializes writers") && s.open[lock] > 0 || !s.has("starves seals") && s.waiting[lock] > 0 {
 		changed := s.changed
 		s.mu.Unlock()
 		select {
@@ -120,7 +120,7 @@ func (s *storage) Begin(ctx context.Context, f piton.Fence) (guardtest.Tx, error
 	case mark.Token < f.Token:
 		return nil, fmt.Errorf("mark %d: %w", mark.Token, piton.ErrNotSealed)
 	case mark.Token > f.Token, mark.Holder != f.Holder && !s.has("ignores the holder"):
-		if s.has("refusal leaks") {
+		if s.has("rejection leaks") {
 			s.open[lock+" leaked"]++
 		}
 		return nil, &piton.StaleError{Fence: f, Mark: mark}
@@ -200,13 +200,12 @@ func (s *storage) harness() guardtest.Harness {
 	}
 }
 
-func TestLawsOnMemory(t *testing.T) {
+func TestCorrectStoragePasses(t *testing.T) {
 	guardtest.Run(t, newStorage().harness())
 }
 
-// Every law finds the mistakes that it is there for.
-func TestLawsFindFaults(t *testing.T) {
-	for fault, laws := range map[string][]string{
+func TestSuiteDetectsFaults(t *testing.T) {
+	for fault, violated := range map[string][]string{
 		"seal records nothing":     {"SealedBeforeUse"},
 		"check raises the mark":    {"SealedBeforeUse"},
 		"admits everything":        {"SealedBeforeUse", "StorageDecides", "NoReadHole", "OneHolderPerToken"},
@@ -216,15 +215,15 @@ func TestLawsFindFaults(t *testing.T) {
 		"repeated seal is stale":   {"UnknownIsNotNo"},
 		"folds names":              {"OddNames"},
 		"accepts any name":         {"OddNames"},
-		"serialises writers":       {"ParallelWriters"},
+		"serializes writers":       {"ParallelWriters"},
 		"starves seals":            {"SealsGetThrough"},
 		"keeps history":            {"NothingLeft"},
-		"refusal leaks":            {"NothingLeft"},
+		"rejection leaks":          {"NothingLeft"},
 	} {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				for _, r := range guardtest.Check(t.Context(), newStorage(fault).harness()) {
-					if r.Err == nil && slices.Contains(laws, r.Guarantee.Name) {
+					if r.Err == nil && slices.Contains(violated, r.Guarantee.Name) {
 						t.Errorf("%s did not notice", r.Guarantee.Name)
 					}
 				}
@@ -236,11 +235,11 @@ func TestLawsFindFaults(t *testing.T) {
 func TestIncompleteHarness(t *testing.T) {
 	results := guardtest.Check(t.Context(), guardtest.Harness{})
 	if len(results) != len(guardtest.Guarantees) {
-		t.Fatalf("%d results for %d laws", len(results), len(guardtest.Guarantees))
+		t.Fatalf("%d results for %d guarantees", len(results), len(guardtest.Guarantees))
 	}
 	for _, r := range results {
 		if r.Err == nil || r.Guarantee.Text == "" {
-			t.Errorf("%s: %v; want the harness refused and a text", r.Guarantee.Name, r.Err)
+			t.Errorf("%s: %v; want the harness rejected and a text", r.Guarantee.Name, r.Err)
 		}
 	}
 }
