@@ -10,16 +10,15 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// maxProblemBytes is more than any problem of this package has: the longest lock
-// name is 3 KiB with every byte escaped.
+// maxProblemBytes limits how much of an error response is parsed. The largest field, a fully
+// escaped lock name, takes 3 KiB.
 const maxProblemBytes = 16 << 10
 
-// CheckResponse returns nil when resp is an answer of the service itself, which
-// may be its 404 or 409, and otherwise a *[Problem]: the service's refusal of the
-// fence, or that nothing was carried out, or that this is unknown. Unknown is also
-// an answer of 500 or above that does not come from this package.
+// CheckResponse returns a *[Problem] if the request was rejected or rolled back by this package,
+// or if its outcome is unknown. Any 5xx response from elsewhere, such as a proxy's 504, counts as
+// unknown. For all other responses, including the application's own 4xx, it returns nil.
 //
-// The body can be read afterwards as before, and stays the caller's to close.
+// The whole body remains readable, and the caller must still close it.
 func CheckResponse(resp *http.Response) error {
 	if resp.StatusCode < 400 {
 		return nil
@@ -30,31 +29,34 @@ func CheckResponse(resp *http.Response) error {
 		return nil
 	case p == nil:
 		return &Problem{
-			Type: "about:blank", Title: http.StatusText(resp.StatusCode), Status: resp.StatusCode,
-			Detail: "this answer is not httpguard's, so the request may have been carried out or not", cause: piton.ErrUnknown,
+			Type:   "about:blank",
+			Title:  http.StatusText(resp.StatusCode),
+			Status: resp.StatusCode,
+			Detail: "the request may or may not have been applied",
+			cause:  piton.ErrUnknown,
 		}
 	}
-	f, _ := fenceOf(resp.Request)
-	p.explain(f)
+	p.setCause(sentFence(resp.Request))
 	return p
 }
 
-// explain gives p its place in the chain of errors. Only what agrees with the fence
-// that was sent is the storage's word about it.
-func (p *Problem) explain(sent piton.Fence) {
-	about := p.Lock == sent.Lock && p.Token == sent.Token
-	refused := about && p.Status == http.StatusPreconditionFailed
+// setCause chooses the piton error that p wraps. A rejection that is inconsistent with the fence
+// that was sent proves nothing, so it counts as unknown.
+func (p *Problem) setCause(sent piton.Fence) {
+	sameFence := p.Lock == sent.Lock && p.Token == sent.Token
+	rejected := sameFence && p.Status == http.StatusPreconditionFailed
 	switch {
-	case p.Type == TypeStale && refused && p.Mark >= sent.Token && p.Mark <= piton.MaxToken:
+	case p.Type == TypeStale && rejected && p.Mark >= sent.Token && p.Mark <= piton.MaxToken:
 		p.cause = &piton.StaleError{Fence: sent, Mark: piton.Fence{Lock: sent.Lock, Token: p.Mark}}
-	case p.Type == TypeNotSealed && refused:
+	case p.Type == TypeNotSealed && rejected:
 		p.cause = piton.ErrNotSealed
 	case p.Type == TypeUnknown, p.Type == TypeStale, p.Type == TypeNotSealed:
 		p.cause = piton.ErrUnknown
 	}
 }
 
-// readProblem returns the problem of this package that resp is, or nil.
+// readProblem parses resp without consuming its body. It returns nil unless the response is one
+// of this package's problem types.
 func readProblem(resp *http.Response) *Problem {
 	media, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if err != nil || media != contentType {
@@ -77,13 +79,14 @@ func readProblem(resp *http.Response) *Problem {
 	return p
 }
 
-// fenceOf returns the fence that a request was sent with.
-func fenceOf(r *http.Request) (piton.Fence, bool) {
+// sentFence returns the fence that r was sent with, or the zero Fence.
+func sentFence(r *http.Request) piton.Fence {
 	if r == nil {
-		return piton.Fence{}, false
+		return piton.Fence{}
 	}
-	if f, err := FromRequest(r); err == nil {
-		return f, true
+	f, err := FromRequest(r)
+	if err != nil {
+		f, _ = piton.FenceFromContext(r.Context())
 	}
-	return piton.FenceFromContext(r.Context())
+	return f
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// client ends its connections with the test, however they are left.
+// client returns an HTTP client whose connections are closed when the test ends.
 func client(t *testing.T) *http.Client {
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -29,8 +29,7 @@ func status(t *testing.T, c *http.Client, r *http.Request) int {
 	return resp.StatusCode
 }
 
-// While requests of the old holder come in, the new one seals. What it then reads
-// is not changed by any of them.
+// No in-flight request of the old holder changes a value after the new holder's seal.
 func TestStaleRequestsRaceWithASeal(t *testing.T) {
 	for range 20 {
 		s := newStore(held)
@@ -40,7 +39,7 @@ func TestStaleRequestsRaceWithASeal(t *testing.T) {
 			started.Add(1)
 			done.Go(func() {
 				for n := 0; ; n++ {
-					w := answer(h, request(t, "PUT", "/invoices/7", strings.NewReader(strconv.Itoa(i*1000+n)), held))
+					w := record(h, request(t, "PUT", "/invoices/7", strings.NewReader(strconv.Itoa(i*1000+n)), held))
 					if n == 0 {
 						started.Done()
 					}
@@ -49,14 +48,14 @@ func TestStaleRequestsRaceWithASeal(t *testing.T) {
 					case 412:
 						return
 					default:
-						t.Errorf("answer %d %s", w.Code, w.Body)
+						t.Errorf("response %d %s", w.Code, w.Body)
 						return
 					}
 				}
 			})
 		}
 		started.Wait()
-		if w := answer(h, request(t, "PUT", "/fence", nil, young)); w.Code != 204 {
+		if w := record(h, request(t, "PUT", "/fence", nil, newer)); w.Code != 204 {
 			t.Fatalf("seal: %d %s", w.Code, w.Body)
 		}
 		before := s.value("v")
@@ -67,13 +66,12 @@ func TestStaleRequestsRaceWithASeal(t *testing.T) {
 	}
 }
 
-// A seal waits for the request that is being carried out, which then counts.
-func TestASealWaitsForTheRequestUnderWay(t *testing.T) {
+func TestSealWaitsForRequestInFlight(t *testing.T) {
 	s := newStore(held)
-	inside, goOn := make(chan struct{}), make(chan struct{})
+	inside, resume := make(chan struct{}), make(chan struct{})
 	server := start(t, service(s, func(w http.ResponseWriter, r *http.Request, tx *memTx) error {
 		close(inside)
-		<-goOn
+		<-resume
 		return write(w, r, tx)
 	}))
 	c := client(t)
@@ -82,13 +80,13 @@ func TestASealWaitsForTheRequestUnderWay(t *testing.T) {
 		written <- status(t, c, request(t, "PUT", server.URL+"/invoices/7", strings.NewReader("paid"), held))
 	}()
 	<-inside
-	go func() { sealed <- status(t, c, request(t, "PUT", server.URL+"/fence", nil, young)) }()
+	go func() { sealed <- status(t, c, request(t, "PUT", server.URL+"/fence", nil, newer)) }()
 	select {
 	case code := <-sealed:
-		t.Fatalf("the seal was answered %d in the middle of the old holder's request", code)
+		t.Fatalf("the seal got status %d in the middle of the old holder's request", code)
 	default:
 	}
-	close(goOn)
+	close(resume)
 	if w, s := <-written, <-sealed; w != 201 || s != 204 {
 		t.Errorf("request %d, seal %d", w, s)
 	}
@@ -97,13 +95,12 @@ func TestASealWaitsForTheRequestUnderWay(t *testing.T) {
 	}
 }
 
-// A holder that freezes while it sends its request keeps no successor waiting.
-func TestAHalfSentBodyHoldsNobodyUp(t *testing.T) {
+func TestStalledUploadDoesNotBlockSeal(t *testing.T) {
 	s := newStore(held)
 	arrived := make(chan struct{})
 	mux := service(s, write)
 	server := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Body = &notice{ReadCloser: r.Body, read: arrived}
+		r.Body = &signalingBody{ReadCloser: r.Body, read: arrived}
 		mux.ServeHTTP(w, r)
 	}))
 	c := client(t)
@@ -117,7 +114,7 @@ func TestAHalfSentBodyHoldsNobodyUp(t *testing.T) {
 	if s.transactions() != 0 {
 		t.Error("the transaction began before the body was complete")
 	}
-	if err := s.Seal(t.Context(), young); err != nil {
+	if err := s.Seal(t.Context(), newer); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(rest, "id"); err != nil {
@@ -125,18 +122,18 @@ func TestAHalfSentBodyHoldsNobodyUp(t *testing.T) {
 	}
 	_ = rest.Close()
 	if code := <-late; code != 412 || s.value("v") != "" {
-		t.Errorf("the rest, after the seal, was answered %d; stored %q", code, s.value("v"))
+		t.Errorf("the rest, after the seal, got status %d; stored %q", code, s.value("v"))
 	}
 }
 
-// notice tells when the first bytes of a body were read.
-type notice struct {
+// signalingBody closes its channel when the first bytes are read.
+type signalingBody struct {
 	io.ReadCloser
 	read chan struct{}
 	once sync.Once
 }
 
-func (n *notice) Read(p []byte) (int, error) {
+func (n *signalingBody) Read(p []byte) (int, error) {
 	got, err := n.ReadCloser.Read(p)
 	if got > 0 {
 		n.once.Do(func() { close(n.read) })
@@ -144,9 +141,8 @@ func (n *notice) Read(p []byte) (int, error) {
 	return got, err
 }
 
-// A client that goes before COMMIT is sent has done nothing; one that goes later
-// has, though it never hears of it.
-func TestAClientThatGoes(t *testing.T) {
+// A disconnect rolls back only if COMMIT has not been sent.
+func TestClientDisconnect(t *testing.T) {
 	for name, c := range map[string]struct {
 		inCommit bool
 		stored   string
@@ -192,13 +188,12 @@ func TestAClientThatGoes(t *testing.T) {
 	}
 }
 
-// The body of a refused request is not even asked for.
-func TestARefusalNeedsNoBody(t *testing.T) {
+func TestWrongLockSkipsBody(t *testing.T) {
 	s := newStore(held)
-	body := &notice{ReadCloser: io.NopCloser(strings.NewReader("paid")), read: make(chan struct{})}
+	body := &signalingBody{ReadCloser: io.NopCloser(strings.NewReader("paid")), read: make(chan struct{})}
 	r := request(t, "PUT", "/invoices/8", body, held)
-	if w := answer(service(s, write), r); w.Code != 403 {
-		t.Errorf("answer %d %s", w.Code, w.Body)
+	if w := record(service(s, write), r); w.Code != 403 {
+		t.Errorf("response %d %s", w.Code, w.Body)
 	}
 	select {
 	case <-body.read:

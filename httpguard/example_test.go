@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"time"
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/httpguard"
@@ -17,7 +16,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// The service: its routes, and the address where clients seal it.
+// A service with one guarded route and an endpoint for seals.
 func ExampleHandler() {
 	var db *sql.DB // sql.Open("pgx", "postgres://...")
 	guard, err := sqlguard.New(db, sqlguard.Postgres)
@@ -26,7 +25,8 @@ func ExampleHandler() {
 	}
 	lock := func(r *http.Request) string { return "invoices/" + r.PathValue("id") }
 	pay := func(w http.ResponseWriter, r *http.Request, tx *sql.Tx) error {
-		result, err := tx.ExecContext(r.Context(), "UPDATE invoices SET paid = true WHERE id = $1", r.PathValue("id"))
+		const query = "UPDATE invoices SET paid = true WHERE id = $1"
+		result, err := tx.ExecContext(r.Context(), query, r.PathValue("id"))
 		if err != nil {
 			return err // rolls back
 		}
@@ -40,12 +40,12 @@ func ExampleHandler() {
 		return nil
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/fence", httpguard.SealHandler(guard, httpguard.WithTimeout(20*time.Second)))
-	mux.Handle("PUT /invoices/{id}/paid", httpguard.Handler(lock, guard.Tx, pay, httpguard.WithTimeout(20*time.Second)))
+	mux.Handle("PUT /fence", httpguard.SealHandler(guard))
+	mux.Handle("PUT /invoices/{id}/paid", httpguard.Handler(lock, guard.Tx, pay))
 	log.Fatal(http.ListenAndServeTLS(":443", "cert.pem", "key.pem", mux))
 }
 
-// The client: a holder that was overtaken is told so, and nothing was written.
+// The service rejects a client's write after another holder has taken over.
 func ExampleTransport() {
 	storage := newStore() // in place of a database
 	server := httptest.NewServer(service(storage, write))
@@ -61,7 +61,8 @@ func ExampleTransport() {
 	}
 	client := &http.Client{Transport: &httpguard.Transport{}}
 	put := func(ctx context.Context, body string) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodPut, server.URL+"/invoices/7", strings.NewReader(body))
+		url := server.URL + "/invoices/7"
+		req, err := http.NewRequestWithContext(ctx, http.MethodPut, url, strings.NewReader(body))
 		if err != nil {
 			return err
 		}
@@ -80,7 +81,7 @@ func ExampleTransport() {
 		if err := put(ctx, "paid"); err != nil {
 			return err
 		}
-		// Another holder comes, while this one believes that it still has the lock.
+		// Simulate a takeover that this holder has not noticed.
 		if err := guard.Seal(ctx, piton.Fence{Lock: "invoices/7", Token: 9, Holder: "another"}); err != nil {
 			return err
 		}
@@ -91,7 +92,7 @@ func ExampleTransport() {
 	case errors.As(err, &stale):
 		fmt.Println(stale)
 	case errors.Is(err, piton.ErrUnknown):
-		fmt.Println("look before sending it again:", err)
+		fmt.Println("check before retrying:", err)
 	case err != nil:
 		fmt.Println(err)
 	}

@@ -13,104 +13,112 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Tx runs fn in one transaction that is admitted under f and commits when fn
-// returns nil. The method Tx of a guard is one: T is *sql.Tx with sqlguard.
+// Tx runs fn in a transaction admitted under f, and commits if fn returns nil. The Tx methods of
+// sqlguard (T is *sql.Tx) and pgxguard (T is pgx.Tx) have this type.
 //
-// It returns nil only when the transaction is committed, and a *[piton.StaleError]
-// or an error that wraps [piton.ErrNotSealed] when f is refused. An error that wraps
-// [piton.ErrUnknown] says that it may be committed; after any other error nothing
-// is. A panic of fn rolls back and goes on. It may run fn again after rolling back.
+// A Tx must return nil only after a commit, a *[piton.StaleError] or [piton.ErrNotSealed] if f is
+// rejected, and an error wrapping [piton.ErrUnknown] if the transaction may have committed. Any
+// other error means that it did not commit. If fn panics, Tx must roll back and let the panic
+// continue. It may call fn again after a rollback.
 type Tx[T any] func(ctx context.Context, f piton.Fence, fn func(ctx context.Context, tx T) error) error
 
-// Option is a setting of [Handler] and [SealHandler].
+// Option configures [Handler] and [SealHandler].
 type Option func(*settings)
 
 type settings struct {
-	request  int64
-	response int
-	timeout  time.Duration
-	logger   *slog.Logger
+	maxRequest  int64
+	maxResponse int
+	timeout     time.Duration
+	logger      *slog.Logger
 }
 
-// WithMaxRequest limits the body of a request, which is read into memory before
-// the transaction begins, to n bytes; 1 MiB by default. A longer one is answered 413.
-func WithMaxRequest(n int64) Option { return func(s *settings) { s.request = n } }
+// WithMaxRequest limits the buffered request body to n bytes. A larger request gets status 413.
+// The default is 1 MiB.
+func WithMaxRequest(n int64) Option { return func(s *settings) { s.maxRequest = n } }
 
-// WithMaxResponse limits the body of an answer, which is kept in memory until the
-// transaction has committed, to n bytes; 1 MiB by default. A longer one is rolled
-// back and answered 500.
-func WithMaxResponse(n int) Option { return func(s *settings) { s.response = n } }
+// WithMaxResponse limits the buffered response body to n bytes. If a handler writes more, the
+// transaction rolls back and the client gets status 500. The default is 1 MiB.
+func WithMaxResponse(n int) Option { return func(s *settings) { s.maxResponse = n } }
 
-// WithTimeout limits each transaction, and a seal with its waiting for other
-// transactions, to d; 30 s by default. It bounds how long a handler that hangs
-// keeps a successor waiting, so it should be below the TTL of the leases. COMMIT,
-// once sent, is not cut off.
+// WithTimeout limits each transaction or seal to d. The default is 30 s. A hung handler delays the
+// next holder by up to d, so keep it below the lease TTL. It does not interrupt a COMMIT.
 func WithTimeout(d time.Duration) Option { return func(s *settings) { s.timeout = d } }
 
-// WithLogger reports what is answered with 500 or above, whose reason the client is
-// not told; silent by default.
+// WithLogger logs the errors behind 5xx responses, which clients do not see. By default nothing
+// is logged.
 func WithLogger(l *slog.Logger) Option { return func(s *settings) { s.logger = l } }
 
-func configure(opts []Option) *settings {
-	s := &settings{request: 1 << 20, response: 1 << 20, timeout: 30 * time.Second, logger: slog.New(slog.DiscardHandler)}
+func newSettings(opts []Option) *settings {
+	s := &settings{
+		maxRequest:  1 << 20,
+		maxResponse: 1 << 20,
+		timeout:     30 * time.Second,
+		logger:      slog.New(slog.DiscardHandler),
+	}
 	for _, o := range opts {
 		o(s)
 	}
 	return s
 }
 
-// Handler demands of each request, whatever its method, the fence of the lock that
-// lock names for it, and has handle answer it in a transaction that is admitted
-// under that fence.
+// Handler runs handle in a transaction admitted under the request's fence. Every request,
+// whatever its method, must carry a fence for the lock named by lock(r). If lock returns "", the
+// request is rejected.
 //
-// handle uses tx with the context of r, which ends with the time limit, and returns
-// every error of its statements. What it writes to w is held back. When it returns
-// nil and has answered below 400, the transaction commits, and only then the answer
-// is sent. An answer of 400 or above is sent after rolling back. An error rolls back
-// as well and is answered 500 without its text, or 412 when it is the storage's
-// refusal of the fence. A panic rolls back and goes on, as far as net/http.
+// The handle function should run its statements with r.Context() and return their errors. Its
+// response is buffered, so streaming, hijacking and 1xx responses are not supported.
 //
-// With the Tx of package pgxguard the fence is checked with the first statement of handle, so
-// that a refused request has reached handle by then: what it does elsewhere comes after that,
-// and an answer of 400 or above that it gives before is sent to a stale holder, too.
+//   - If it returns nil with a status below 400, the response is sent after a successful commit.
+//   - If it returns nil with a status of 400 or above, the response is sent after a rollback.
+//   - If it returns an error, the transaction rolls back and the client gets a [Problem] without
+//     the error's text: status 412 for a rejected fence, otherwise 500 or 503.
+//   - If it panics, the transaction rolls back and the panic reaches net/http.
 //
-// The fence is that of [FromRequest]. Where lock returns "" every fence is refused.
-func Handler[T any](lock func(r *http.Request) string, tx Tx[T], handle func(w http.ResponseWriter, r *http.Request, tx T) error, opts ...Option) http.Handler {
-	s := configure(opts)
+// A timeout or a client disconnect rolls back unless COMMIT has already been sent.
+//
+// Package pgxguard checks the fence with the first statement, so handle also starts for a stale
+// holder. Run a statement before causing side effects or writing a sensitive error response.
+func Handler[T any](
+	lock func(r *http.Request) string,
+	tx Tx[T],
+	handle func(w http.ResponseWriter, r *http.Request, tx T) error,
+	opts ...Option,
+) http.Handler {
+	s := newSettings(opts)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		f, body, problem := s.accept(w, r, lock)
+		f, body, problem := s.readRequest(w, r, lock)
 		if problem != nil {
 			problem.ServeHTTP(w, r)
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
 		defer cancel()
-		var answer *response
-		var failure error
+		var resp *responseBuffer
+		var handlerErr error
 		err := tx(ctx, f, func(ctx context.Context, tx T) error {
-			answer = newResponse(w.Header(), s.response)
-			inside := r.WithContext(ctx)
-			inside.Body = io.NopCloser(bytes.NewReader(body))
-			failure = handle(answer, inside, tx)
-			if failure == nil {
-				failure = answer.verdict()
+			resp = newResponseBuffer(w.Header(), s.maxResponse)
+			txRequest := r.WithContext(ctx)
+			txRequest.Body = io.NopCloser(bytes.NewReader(body))
+			handlerErr = handle(resp, txRequest, tx)
+			if handlerErr == nil {
+				handlerErr = resp.rollbackReason()
 			}
-			return failure
+			return handlerErr
 		})
-		switch {
-		case err == nil && answer != nil && failure == nil:
-			answer.send(w)
-		case err != nil && errors.Is(failure, errAnswered) && errors.Is(err, errAnswered) && !errors.Is(err, piton.ErrUnknown):
-			answer.send(w)
-		default:
-			s.failed(ctx, r, f, err, failure).ServeHTTP(w, r)
+		committed := err == nil && resp != nil && handlerErr == nil
+		rolledBackForStatus := errors.Is(handlerErr, errFailureStatus) &&
+			errors.Is(err, errFailureStatus) && !errors.Is(err, piton.ErrUnknown)
+		if committed || rolledBackForStatus {
+			resp.send(w)
+			return
 		}
+		s.txProblem(ctx, r, f, err, handlerErr).ServeHTTP(w, r)
 	})
 }
 
-// accept is everything that needs no storage. The body is read here, and not in the
-// transaction: a client that freezes while it sends would keep the mark locked.
-func (s *settings) accept(w http.ResponseWriter, r *http.Request, lock func(r *http.Request) string) (piton.Fence, []byte, *Problem) {
+// readRequest validates the fence header and reads the body. This happens before the transaction
+// begins so that a client that stalls mid-upload holds no database locks.
+func (s *settings) readRequest(w http.ResponseWriter, r *http.Request, lock func(r *http.Request) string) (piton.Fence, []byte, *Problem) {
 	f, err := FromRequest(r)
 	var problem *Problem
 	if errors.As(err, &problem) {
@@ -119,36 +127,39 @@ func (s *settings) accept(w http.ResponseWriter, r *http.Request, lock func(r *h
 	if want := lock(r); f.Lock != want {
 		return f, nil, &Problem{
 			Type: TypeWrongLock, Status: http.StatusForbidden, Lock: want, Token: f.Token,
-			Detail: fmt.Sprintf("The fence is of the lock %q; want that of %q.", f.Lock, want),
+			Detail: fmt.Sprintf("The fence is for lock %q; want %q.", f.Lock, want),
 		}
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, s.request))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, s.maxRequest))
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		return f, nil, without(TypeRolledBack, http.StatusRequestEntityTooLarge, fmt.Sprintf("The body is longer than %d bytes.", tooLarge.Limit), f)
+		return f, nil, newProblem(TypeRolledBack, http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("The body is longer than %d bytes.", tooLarge.Limit), f)
 	case err != nil:
-		return f, nil, without(TypeRolledBack, http.StatusBadRequest, "The body did not arrive.", f)
+		return f, nil, newProblem(TypeRolledBack, http.StatusBadRequest, "Cannot read the body.", f)
 	}
 	return f, body, nil
 }
 
-// failed is the answer to a transaction that returned err, or that returned nil
-// without having carried out its function, which is a mistake of Tx.
-func (s *settings) failed(ctx context.Context, r *http.Request, f piton.Fence, err, failure error) *Problem {
+// txProblem returns the response for a transaction that failed with err, and logs server errors.
+// A nil err means that a faulty Tx skipped the handler or dropped its error.
+func (s *settings) txProblem(ctx context.Context, r *http.Request, f piton.Fence, err, handlerErr error) *Problem {
 	if err == nil {
-		err = fmt.Errorf("httpguard: Tx returned nil, but its function did not run to its end (%v): %w", failure, piton.ErrUnknown)
+		err = fmt.Errorf("httpguard: Tx returned nil but the handler did not succeed (%v): %w",
+			handlerErr, piton.ErrUnknown)
 	}
 	var p *Problem
 	switch {
 	case errors.Is(err, piton.ErrUnknown):
-		p = without(TypeUnknown, http.StatusInternalServerError, "The transaction may be committed or not; look before sending it again.", f)
-	case refusal(f, err) != nil:
-		return refusal(f, err)
-	case failure != nil && ctx.Err() == nil:
-		p = without(TypeRolledBack, http.StatusInternalServerError, "The service failed, and rolled back.", f)
+		p = newProblem(TypeUnknown, http.StatusInternalServerError,
+			"The transaction may have committed; check before retrying.", f)
+	case rejectionProblem(f, err) != nil:
+		return rejectionProblem(f, err)
+	case handlerErr != nil && ctx.Err() == nil:
+		p = newProblem(TypeRolledBack, http.StatusInternalServerError, "The handler failed.", f)
 	default:
-		p = without(TypeRolledBack, http.StatusServiceUnavailable, "The storage was not available in time.", f)
+		p = newProblem(TypeRolledBack, http.StatusServiceUnavailable, "The storage failed or timed out.", f)
 	}
 	s.logger.ErrorContext(r.Context(), "guarded request failed", "method", r.Method, "path", r.URL.Path,
 		"status", p.Status, "lock", f.Lock, "token", int64(f.Token), "problem", titles[p.Type], "err", err)

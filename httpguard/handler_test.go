@@ -18,33 +18,31 @@ import (
 	"github.com/pitonlock/piton/httpguard"
 )
 
-// wantProblem checks an answer to be exactly this problem.
 func wantProblem(t *testing.T, w *httptest.ResponseRecorder, want httpguard.Problem) {
 	t.Helper()
 	var got httpguard.Problem
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Header().Get("Content-Type") != "application/problem+json" {
-		t.Fatalf("answer %d %q, %v; want a problem", w.Code, w.Body, err)
+		t.Fatalf("response %d %q, %v; want a problem", w.Code, w.Body, err)
 	}
 	if got.Title == "" || got.Detail == "" {
 		t.Errorf("the problem lacks a title or a detail: %s", w.Body)
 	}
 	got.Title, got.Detail = "", ""
 	if got != want || w.Code != want.Status {
-		t.Errorf("answer %d %+v; want %+v", w.Code, got, want)
+		t.Errorf("response %d %+v; want %+v", w.Code, got, want)
 	}
 	if w.Header().Get("Cache-Control") != "no-store" {
 		t.Errorf("a problem may be cached: %v", w.Header())
 	}
 }
 
-// Each refusal has a status, a type and the tokens, whatever the method is, and
-// tells nobody the holder of the mark.
-func TestRefusals(t *testing.T) {
+// Rejections are the same for every method and never disclose the current holder.
+func TestRejections(t *testing.T) {
 	twin := piton.Fence{Lock: held.Lock, Token: held.Token, Holder: "twin"}
 	other := piton.Fence{Lock: "invoices/8", Token: held.Token, Holder: held.Holder}
 	s := newStore(held)
 	h := service(s, func(http.ResponseWriter, *http.Request, *memTx) error {
-		t.Error("the handler of a refused request was called")
+		t.Error("the handler of a rejected request was called")
 		return nil
 	})
 	for _, method := range []string{"GET", "HEAD", "OPTIONS", "PUT", "POST", "PATCH", "DELETE"} {
@@ -57,20 +55,20 @@ func TestRefusals(t *testing.T) {
 			"wrong lock": {[]piton.Fence{other}, httpguard.Problem{Type: httpguard.TypeWrongLock, Status: 403, Lock: held.Lock, Token: 42}},
 			"stale":      {[]piton.Fence{old}, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Lock: held.Lock, Token: 41, Mark: 42}},
 			"twin":       {[]piton.Fence{twin}, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Lock: held.Lock, Token: 42, Mark: 42}},
-			"not sealed": {[]piton.Fence{young}, httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 43}},
+			"not sealed": {[]piton.Fence{newer}, httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 43}},
 		} {
 			t.Run(method+" "+name, func(t *testing.T) {
-				w := answer(h, request(t, method, "/invoices/7", nil, c.fences...))
+				w := record(h, request(t, method, "/invoices/7", nil, c.fences...))
 				wantProblem(t, w, c.want)
 				if strings.Contains(w.Body.String(), held.Holder) || strings.Contains(fmt.Sprint(w.Header()), held.Holder) {
-					t.Errorf("the answer tells the holder: %v %s", w.Header(), w.Body)
+					t.Errorf("the response discloses the holder: %v %s", w.Header(), w.Body)
 				}
 			})
 		}
 	}
 }
 
-func TestTheAnswerComesAfterTheCommit(t *testing.T) {
+func TestResponseIsSentAfterCommit(t *testing.T) {
 	s := newStore(held)
 	h := service(s, write)
 	w := httptest.NewRecorder()
@@ -82,22 +80,21 @@ func TestTheAnswerComesAfterTheCommit(t *testing.T) {
 	}
 	h.ServeHTTP(w, request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
 	if w.Code != 201 || w.Body.String() != "written" || w.Header().Get("X-Handler") != "yes" || s.value("v") != "paid" {
-		t.Errorf("answer %d %v %q, stored %q", w.Code, w.Header(), w.Body, s.value("v"))
+		t.Errorf("response %d %v %q, stored %q", w.Code, w.Header(), w.Body, s.value("v"))
 	}
 	if w.Header().Get("Cache-Control") != "no-store" {
 		t.Error("a cache may answer the next request, without asking the storage")
 	}
 }
 
-// A commit that failed is never answered with what the handler wrote.
-func TestAFailedCommitIsNotAnswered200(t *testing.T) {
+func TestFailedCommitDiscardsResponse(t *testing.T) {
 	for name, c := range map[string]struct {
 		commit, late error
 		want         httpguard.Problem
 	}{
-		"unknown": {nil, fmt.Errorf("lost: %w", piton.ErrUnknown), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}},
-		"refused": {errors.New("SQLSTATE 40001"), nil, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 503}},
-		"stale":   {&piton.StaleError{Fence: held, Mark: young}, nil, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Mark: 43}},
+		"unknown":  {nil, fmt.Errorf("lost: %w", piton.ErrUnknown), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}},
+		"rejected": {errors.New("SQLSTATE 40001"), nil, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 503}},
+		"stale":    {&piton.StaleError{Fence: held, Mark: newer}, nil, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Mark: 43}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStore(held)
@@ -107,11 +104,11 @@ func TestAFailedCommitIsNotAnswered200(t *testing.T) {
 			}
 			var logged bytes.Buffer
 			h := service(s, write, httpguard.WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
-			w := answer(h, request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
+			w := record(h, request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
 			c.want.Lock, c.want.Token = held.Lock, held.Token
 			wantProblem(t, w, c.want)
 			if w.Header().Get("X-Handler") != "" || strings.Contains(w.Body.String(), "SQLSTATE") {
-				t.Errorf("the answer shows the handler's header or the error: %v %s", w.Header(), w.Body)
+				t.Errorf("the response shows the handler's header or the error: %v %s", w.Header(), w.Body)
 			}
 			if c.want.Status >= 500 && !strings.Contains(logged.String(), "lock="+held.Lock) {
 				t.Errorf("logged: %s", &logged)
@@ -120,9 +117,8 @@ func TestAFailedCommitIsNotAnswered200(t *testing.T) {
 	}
 }
 
-// A Tx that returns nil without having carried out its function is a mistake which
-// must not become a 200.
-func TestATxThatHidesErrorsIsUnknown(t *testing.T) {
+// A faulty Tx that skips the handler or drops its error must not produce a 200.
+func TestFaultyTxIsUnknown(t *testing.T) {
 	lock := func(*http.Request) string { return held.Lock }
 	for name, tx := range map[string]httpguard.Tx[int]{
 		"calls nothing": func(context.Context, piton.Fence, func(context.Context, int) error) error { return nil },
@@ -136,12 +132,12 @@ func TestATxThatHidesErrorsIsUnknown(t *testing.T) {
 			return errors.New("failed")
 		})
 		t.Run(name, func(t *testing.T) {
-			wantProblem(t, answer(h, request(t, "PUT", "/", nil, held)), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500, Lock: held.Lock, Token: 42})
+			wantProblem(t, record(h, request(t, "PUT", "/", nil, held)), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500, Lock: held.Lock, Token: 42})
 		})
 	}
 }
 
-func TestAnswersOf400RollBack(t *testing.T) {
+func TestFailureStatusRollsBack(t *testing.T) {
 	for status, stored := range map[int]string{200: "x", 204: "x", 303: "x", 400: "", 404: "", 409: "", 503: ""} {
 		s := newStore(held)
 		h := service(s, func(w http.ResponseWriter, _ *http.Request, tx *memTx) error {
@@ -153,29 +149,29 @@ func TestAnswersOf400RollBack(t *testing.T) {
 			_, _ = io.WriteString(w, "own words")
 			return nil
 		})
-		w := answer(h, request(t, "PUT", "/invoices/7", nil, held))
+		w := record(h, request(t, "PUT", "/invoices/7", nil, held))
 		if w.Code != status || status != 204 && w.Body.String() != "own words" || s.value("v") != stored {
-			t.Errorf("status %d: answer %d %q, stored %q; want stored %q", status, w.Code, w.Body, s.value("v"), stored)
+			t.Errorf("status %d: response %d %q, stored %q; want stored %q", status, w.Code, w.Body, s.value("v"), stored)
 		}
 	}
 }
 
-func TestAnErrorOfTheHandlerRollsBack(t *testing.T) {
+func TestHandlerErrorRollsBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		err  error
 		want httpguard.Problem
 	}{
-		"its own":               {errors.New("secret of the database"), httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 500}},
-		"a row's refusal":       {&piton.StaleError{Fence: held, Mark: young}, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Mark: 43}},
-		"another fence's":       {&piton.StaleError{Fence: old, Mark: young}, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 500}},
-		"an effect in question": {fmt.Errorf("payment: %w", piton.ErrUnknown), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}},
+		"its own":             {errors.New("secret of the database"), httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 500}},
+		"a row's rejection":   {&piton.StaleError{Fence: held, Mark: newer}, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Mark: 43}},
+		"another fence's":     {&piton.StaleError{Fence: old, Mark: newer}, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 500}},
+		"unknown side effect": {fmt.Errorf("payment: %w", piton.ErrUnknown), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStore(held)
 			h := service(s, func(w http.ResponseWriter, r *http.Request, tx *memTx) error {
 				return errors.Join(write(w, r, tx), c.err)
 			})
-			w := answer(h, request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
+			w := record(h, request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
 			c.want.Lock, c.want.Token = held.Lock, held.Token
 			wantProblem(t, w, c.want)
 			if s.value("v") != "" || strings.Contains(w.Body.String(), "secret") || w.Header().Get("X-Handler") != "" {
@@ -185,8 +181,8 @@ func TestAnErrorOfTheHandlerRollsBack(t *testing.T) {
 	}
 }
 
-// A panic rolls back and goes on to net/http, which ends the connection.
-func TestAPanicRollsBack(t *testing.T) {
+// The panic reaches net/http, which closes the connection.
+func TestPanicRollsBack(t *testing.T) {
 	s := newStore(held)
 	server := start(t, service(s, func(w http.ResponseWriter, r *http.Request, tx *memTx) error {
 		_ = write(w, r, tx)
@@ -195,9 +191,9 @@ func TestAPanicRollsBack(t *testing.T) {
 	resp, err := http.DefaultClient.Do(request(t, "PUT", server.URL+"/invoices/7", strings.NewReader("paid"), held))
 	if err == nil {
 		_ = resp.Body.Close()
-		t.Fatalf("answer %s after a panic", resp.Status)
+		t.Fatalf("response %s after a panic", resp.Status)
 	}
-	if err := s.Seal(t.Context(), young); err != nil || s.value("v") != "" {
+	if err := s.Seal(t.Context(), newer); err != nil || s.value("v") != "" {
 		t.Errorf("after the panic %q is stored, and the next seal says: %v", s.value("v"), err)
 	}
 }
@@ -205,12 +201,12 @@ func TestAPanicRollsBack(t *testing.T) {
 func TestLimits(t *testing.T) {
 	s := newStore(held)
 	h := service(s, write, httpguard.WithMaxRequest(4))
-	w := answer(h, request(t, "PUT", "/invoices/7", strings.NewReader("12345"), held))
+	w := record(h, request(t, "PUT", "/invoices/7", strings.NewReader("12345"), held))
 	wantProblem(t, w, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 413, Lock: held.Lock, Token: 42})
 	if s.transactions() != 0 {
 		t.Error("a transaction was begun for a body that is too long")
 	}
-	if w := answer(h, request(t, "PUT", "/invoices/7", strings.NewReader("1234"), held)); w.Code != 201 {
+	if w := record(h, request(t, "PUT", "/invoices/7", strings.NewReader("1234"), held)); w.Code != 201 {
 		t.Errorf("a body within the limit: %d %s", w.Code, w.Body)
 	}
 
@@ -221,17 +217,16 @@ func TestLimits(t *testing.T) {
 		if _, err := w.Write([]byte("45")); err == nil {
 			t.Error("a write beyond the limit succeeded")
 		}
-		return nil // without having looked
+		return nil // ignores the write error
 	}, httpguard.WithMaxResponse(4))
-	w = answer(h, request(t, "GET", "/invoices/7", nil, held))
+	w = record(h, request(t, "GET", "/invoices/7", nil, held))
 	wantProblem(t, w, httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 500, Lock: held.Lock, Token: 42})
 	if s.value("v") != "" {
-		t.Error("committed, though the answer is cut")
+		t.Error("committed, though the response is cut")
 	}
 }
 
-// Overload and outage: what waits too long is rolled back, and says so.
-func TestTheTimeLimitRollsBack(t *testing.T) {
+func TestTimeoutRollsBack(t *testing.T) {
 	s := newStore(held)
 	wait := func(ctx context.Context) error {
 		<-ctx.Done()
@@ -242,20 +237,20 @@ func TestTheTimeLimitRollsBack(t *testing.T) {
 		return wait(r.Context())
 	}, httpguard.WithTimeout(time.Millisecond))
 	want := httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 503, Lock: held.Lock, Token: 42}
-	wantProblem(t, answer(h, request(t, "PUT", "/invoices/7", nil, held)), want)
+	wantProblem(t, record(h, request(t, "PUT", "/invoices/7", nil, held)), want)
 	s.onBegin = wait
-	wantProblem(t, answer(h, request(t, "PUT", "/invoices/7", nil, held)), want)
+	wantProblem(t, record(h, request(t, "PUT", "/invoices/7", nil, held)), want)
 	if s.value("v") != "" {
 		t.Error("committed after the time limit")
 	}
 }
 
-// A Tx may roll back and run its function again: body and answer begin anew.
-func TestATransactionMayBeRunAgain(t *testing.T) {
+// Each retry gets the whole request body and an empty response buffer.
+func TestTxRetry(t *testing.T) {
 	s := newStore(held)
 	s.tries = 2
-	w := answer(service(s, write), request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
+	w := record(service(s, write), request(t, "PUT", "/invoices/7", strings.NewReader("paid"), held))
 	if w.Code != 201 || w.Body.String() != "written" || s.value("v") != "paid" {
-		t.Errorf("answer %d %q, stored %q", w.Code, w.Body, s.value("v"))
+		t.Errorf("response %d %q, stored %q", w.Code, w.Body, s.value("v"))
 	}
 }

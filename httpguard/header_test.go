@@ -29,7 +29,7 @@ func TestFromRequest(t *testing.T) {
 		"no lock":            {[]string{`1;holder="b"`}, piton.Fence{}, 400},
 		"unknown parameter":  {[]string{`1;lock="a";holder="b";c="d"`}, piton.Fence{}, 400},
 		"two lines":          {[]string{held.String(), held.String()}, piton.Fence{}, 400},
-		"a list":             {[]string{held.String() + ", " + young.String()}, piton.Fence{}, 400},
+		"a list":             {[]string{held.String() + ", " + newer.String()}, piton.Fence{}, 400},
 		"a lock with NUL":    {[]string{`1;lock=:AA==:;holder="b"`}, piton.Fence{}, 400},
 		"a holder with NUL":  {[]string{`1;lock="a";holder=:AA==:`}, piton.Fence{}, 400},
 		"a holder not UTF-8": {[]string{`1;lock="a";holder=:/w==:`}, piton.Fence{}, 400},
@@ -49,8 +49,7 @@ func TestFromRequest(t *testing.T) {
 	}
 }
 
-// Every lock name comes through a header as it is.
-func TestOddNamesTravel(t *testing.T) {
+func TestHeaderPreservesOddNames(t *testing.T) {
 	got := make(chan piton.Fence, 1)
 	server := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f, err := httpguard.FromRequest(r)

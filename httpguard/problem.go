@@ -11,55 +11,53 @@ import (
 )
 
 const (
-	types       = "https://pkg.go.dev/github.com/pitonlock/piton/httpguard#"
+	typePrefix  = "https://pkg.go.dev/github.com/pitonlock/piton/httpguard#"
 	contentType = "application/problem+json"
 
-	// problemHeader has the problem in the answer to a HEAD, which has no body.
+	// problemHeader carries the problem in a response to HEAD, which has no body.
 	problemHeader = "Fencing-Problem"
 )
 
-// The types of a [Problem]. They are links to this page.
+// Values of [Problem.Type], with their status codes.
 const (
-	TypeMalformed  = types + "TypeMalformed"  // 400: the header is no fence, or there are several
-	TypeWrongLock  = types + "TypeWrongLock"  // 403: the fence is of another lock than the route demands
-	TypeStale      = types + "TypeStale"      // 412: the storage has recorded a newer fence, or the same token of another holder
-	TypeNotSealed  = types + "TypeNotSealed"  // 412: the storage has not recorded this fence, which is newer than what it has
-	TypeRequired   = types + "TypeRequired"   // 428: the header is missing
-	TypeRolledBack = types + "TypeRolledBack" // 400, 413, 500, 503: nothing was carried out
-	TypeUnknown    = types + "TypeUnknown"    // 500, 503: it may have been carried out or not
+	TypeMalformed  = typePrefix + "TypeMalformed"  // 400: invalid or repeated header
+	TypeWrongLock  = typePrefix + "TypeWrongLock"  // 403: the route requires another lock
+	TypeStale      = typePrefix + "TypeStale"      // 412: another holder has sealed the storage
+	TypeNotSealed  = typePrefix + "TypeNotSealed"  // 412: the fence has not been sealed
+	TypeRequired   = typePrefix + "TypeRequired"   // 428: missing header
+	TypeRolledBack = typePrefix + "TypeRolledBack" // 400, 413, 500, 503: not applied
+	TypeUnknown    = typePrefix + "TypeUnknown"    // 500, 503: may have been applied
 )
 
 var titles = map[string]string{
 	TypeMalformed:  "The fence is malformed",
-	TypeWrongLock:  "The fence is of another lock",
+	TypeWrongLock:  "The fence is for another lock",
 	TypeStale:      "The fence is stale",
 	TypeNotSealed:  "The storage has not recorded this fence",
 	TypeRequired:   "A fence is required",
-	TypeRolledBack: "Nothing was carried out",
+	TypeRolledBack: "The request was not applied",
 	TypeUnknown:    "The outcome is unknown",
 }
 
-// Problem is an answer that is not the one that was asked for: problem details
-// (RFC 9457) with three members of their own. It is an [http.Handler] that sends
-// itself.
+// Problem is an error response in RFC 9457 format. It never includes the current holder's ID,
+// which would let the client impersonate that holder.
 //
-// As an error, which [CheckResponse] returns, it is one of three: refused, with a
-// *[piton.StaleError] or [piton.ErrNotSealed] in its chain, or with a Type that says
-// why; unknown, with [piton.ErrUnknown]; or of [TypeRolledBack], which means that
-// nothing was carried out and the request may be sent again.
+// A Problem from [CheckResponse] wraps a *[piton.StaleError] or [piton.ErrNotSealed] if the storage
+// rejected the fence, and [piton.ErrUnknown] if the request may have been applied. Otherwise the
+// request was not applied and Type gives the reason.
 type Problem struct {
 	Type   string      `json:"type"`
 	Title  string      `json:"title"`
 	Status int         `json:"status"`
 	Detail string      `json:"detail,omitempty"`
-	Lock   string      `json:"lock,omitempty"`  // of the fence; with TypeWrongLock, the lock that the route demands
-	Token  piton.Token `json:"token,omitempty"` // of the fence
-	Mark   piton.Token `json:"mark,omitempty"`  // with TypeStale: the token that the storage has recorded
+	Lock   string      `json:"lock,omitempty"`  // the lock that the route requires
+	Token  piton.Token `json:"token,omitempty"` // the token that the client sent
+	Mark   piton.Token `json:"mark,omitempty"`  // the high-water mark, for TypeStale
 
 	cause error
 }
 
-// ServeHTTP answers with p.
+// ServeHTTP writes p as the response.
 func (p *Problem) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	sent := *p
 	if sent.Title == "" {
@@ -71,7 +69,8 @@ func (p *Problem) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Method == http.MethodHead {
-		w.Header().Set(problemHeader, strings.ReplaceAll(string(body), "\x7f", `\u007f`)) // JSON escapes all other control characters
+		// DEL is invalid in a header and is the only control character that JSON leaves unescaped.
+		w.Header().Set(problemHeader, strings.ReplaceAll(string(body), "\x7f", `\u007f`))
 	}
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("Cache-Control", "no-store")
@@ -96,12 +95,11 @@ func (p *Problem) Error() string {
 	return s
 }
 
-// Unwrap makes errors.Is and errors.As find the refusal or piton.ErrUnknown.
+// Unwrap returns the underlying error, if any.
 func (p *Problem) Unwrap() error { return p.cause }
 
-// refusal is the problem that the storage's refusal of f is; nil when err is
-// something else.
-func refusal(f piton.Fence, err error) *Problem {
+// rejectionProblem returns the 412 response if err is the storage's rejection of f, or else nil.
+func rejectionProblem(f piton.Fence, err error) *Problem {
 	var stale *piton.StaleError
 	switch {
 	case errors.As(err, &stale) && stale.Fence == f:
@@ -109,14 +107,15 @@ func refusal(f piton.Fence, err error) *Problem {
 		if stale.Mark.Token == f.Token {
 			detail = "The storage has recorded this token for another holder."
 		}
-		return &Problem{Type: TypeStale, Status: http.StatusPreconditionFailed, Detail: detail, Lock: f.Lock, Token: f.Token, Mark: stale.Mark.Token}
+		p := newProblem(TypeStale, http.StatusPreconditionFailed, detail, f)
+		p.Mark = stale.Mark.Token
+		return p
 	case errors.Is(err, piton.ErrNotSealed):
-		return &Problem{Type: TypeNotSealed, Status: http.StatusPreconditionFailed, Detail: "Seal before reading or writing.", Lock: f.Lock, Token: f.Token}
+		return newProblem(TypeNotSealed, http.StatusPreconditionFailed, "Seal before reading or writing.", f)
 	}
 	return nil
 }
 
-// without is the problem of a request that was not, or perhaps not, carried out.
-func without(kind string, status int, detail string, f piton.Fence) *Problem {
+func newProblem(kind string, status int, detail string, f piton.Fence) *Problem {
 	return &Problem{Type: kind, Status: status, Detail: detail, Lock: f.Lock, Token: f.Token}
 }

@@ -10,75 +10,74 @@ import (
 )
 
 var (
-	// errAnswered ends a transaction whose handler has answered 400 or above.
-	errAnswered = errors.New("httpguard: the handler's answer is 400 or above")
-	// errTooLong is what a handler's Write returns beyond the limit.
-	errTooLong = errors.New("httpguard: the answer is longer than the limit; see WithMaxResponse")
+	// errFailureStatus makes Tx roll back when the handler itself returned nil.
+	errFailureStatus = errors.New("httpguard: handler responded with status 400 or above")
+	errTooLong       = errors.New("httpguard: response too large; see WithMaxResponse")
 )
 
-// response holds a handler's answer back until the transaction has ended.
-type response struct {
-	header  http.Header
-	status  int // 0 until the handler has decided
-	body    bytes.Buffer
-	most    int
-	tooLong bool
+// responseBuffer is an http.ResponseWriter that holds a response until the transaction ends.
+type responseBuffer struct {
+	header   http.Header
+	status   int // 0 until WriteHeader
+	body     bytes.Buffer
+	maxBytes int
+	tooLong  bool
 }
 
-func newResponse(header http.Header, most int) *response {
-	a := &response{header: header.Clone(), most: most}
-	if a.header == nil {
-		a.header = http.Header{}
+func newResponseBuffer(header http.Header, maxBytes int) *responseBuffer {
+	b := &responseBuffer{header: header.Clone(), maxBytes: maxBytes}
+	if b.header == nil {
+		b.header = http.Header{}
 	}
-	if a.header.Get("Cache-Control") == "" {
-		a.header.Set("Cache-Control", "no-store") // a cache would answer without asking the storage
+	if b.header.Get("Cache-Control") == "" {
+		b.header.Set("Cache-Control", "no-store") // a cached response would bypass the guard
 	}
-	return a
+	return b
 }
 
-func (a *response) Header() http.Header { return a.header }
+func (b *responseBuffer) Header() http.Header { return b.header }
 
-func (a *response) WriteHeader(status int) {
+func (b *responseBuffer) WriteHeader(status int) {
 	if status < 100 || status > 999 {
 		panic(fmt.Sprintf("invalid WriteHeader code %v", status)) // as net/http
 	}
-	if a.status == 0 && status >= 200 { // others are informational, and nothing can be sent yet
-		a.status = status
+	if b.status == 0 && status >= 200 { // drop 1xx: nothing may be sent before the commit
+		b.status = status
 	}
 }
 
-func (a *response) Write(p []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	if a.status == http.StatusNoContent || a.status == http.StatusNotModified {
+func (b *responseBuffer) Write(p []byte) (int, error) {
+	b.WriteHeader(http.StatusOK)
+	if b.status == http.StatusNoContent || b.status == http.StatusNotModified {
 		return 0, http.ErrBodyNotAllowed
 	}
-	if a.tooLong || a.body.Len()+len(p) > a.most {
-		a.tooLong = true
+	if b.tooLong || b.body.Len()+len(p) > b.maxBytes {
+		b.tooLong = true
 		return 0, errTooLong
 	}
-	return a.body.Write(p)
+	return b.body.Write(p)
 }
 
-// verdict says whether the transaction may commit.
-func (a *response) verdict() error {
+// rollbackReason returns nil if the response allows the transaction to commit.
+func (b *responseBuffer) rollbackReason() error {
 	switch {
-	case a.tooLong:
+	case b.tooLong:
 		return errTooLong
-	case a.status >= 400:
-		return errAnswered
+	case b.status >= 400:
+		return errFailureStatus
 	}
 	return nil
 }
 
-// send passes the answer on.
-func (a *response) send(w http.ResponseWriter) {
+// send writes the buffered response to w.
+func (b *responseBuffer) send(w http.ResponseWriter) {
 	header := w.Header()
 	clear(header)
-	maps.Copy(header, a.header)
-	if a.body.Len() > 0 && header.Get("Content-Length") == "" {
-		header.Set("Content-Length", strconv.Itoa(a.body.Len())) // so that a cut answer is noticed
+	maps.Copy(header, b.header)
+	if b.body.Len() > 0 && header.Get("Content-Length") == "" {
+		header.Set("Content-Length", strconv.Itoa(b.body.Len())) // lets clients detect truncation
 	}
-	a.WriteHeader(http.StatusOK)
-	w.WriteHeader(a.status)
-	_, _ = w.Write(a.body.Bytes()) // a client that has gone is told nothing
+	b.WriteHeader(http.StatusOK)
+	w.WriteHeader(b.status)
+	_, _ = w.Write(b.body.Bytes()) // fails only if the client has disconnected
 }

@@ -11,16 +11,18 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// SealHandler lets clients seal the service's storage: what PUT shows in the header
-// becomes guard's mark, as [piton.Guard] says. It answers 204 with the same header
-// when the mark is that fence, and 412 with [TypeStale] when it is newer or another
-// holder's. Anything else means that it is unknown whether the storage is sealed;
-// sealing again with the same fence is safe. Other methods are answered 405.
+// SealHandler lets clients seal the service's storage with a PUT request that carries a fence.
+// It responds with:
 //
-// Which locks a client may seal is for the caller's own middleware to decide, with
-// [FromRequest].
+//   - 204 and the same header if the fence is now the high-water mark;
+//   - 412 and [TypeStale] if the storage has a newer token, or the same one from another holder;
+//   - 503 and [TypeUnknown] if guard failed, in which case a retry is safe;
+//   - 405 for other methods, and the errors of [FromRequest] for a bad header.
+//
+// It does no authorization. To restrict which locks a client may seal, wrap it in middleware that
+// calls [FromRequest].
 func SealHandler(guard piton.Guard, opts ...Option) http.Handler {
-	s := configure(opts)
+	s := newSettings(opts)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPut {
 			w.Header().Set("Allow", http.MethodPut)
@@ -42,16 +44,17 @@ func SealHandler(guard piton.Guard, opts ...Option) http.Handler {
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		s.notSealed(r, f, err).ServeHTTP(w, r)
+		s.sealProblem(r, f, err).ServeHTTP(w, r)
 	})
 }
 
-func (s *settings) notSealed(r *http.Request, f piton.Fence, err error) *Problem {
-	if p := refusal(f, err); p != nil && p.Type == TypeStale && !errors.Is(err, piton.ErrUnknown) {
+func (s *settings) sealProblem(r *http.Request, f piton.Fence, err error) *Problem {
+	if p := rejectionProblem(f, err); p != nil && p.Type == TypeStale && !errors.Is(err, piton.ErrUnknown) {
 		return p
 	}
 	s.logger.ErrorContext(r.Context(), "seal failed", "lock", f.Lock, "token", int64(f.Token), "err", err)
-	return without(TypeUnknown, http.StatusServiceUnavailable, "The storage may be sealed or not; sealing again is safe.", f)
+	return newProblem(TypeUnknown, http.StatusServiceUnavailable,
+		"The seal may have been recorded; it is safe to retry.", f)
 }
 
 // Guard seals a service that has a [SealHandler]. It implements [piton.Guard] and is
@@ -63,16 +66,16 @@ type Guard struct {
 
 var _ piton.Guard = (*Guard)(nil)
 
-// NewGuard returns a guard that sends its seals to address, an http or https URL of
-// a [SealHandler]; a client of nil is [http.DefaultClient]. It sends nothing by
-// itself. Redirects are not followed, because the header is meant for this service.
+// NewGuard returns a guard for the [SealHandler] at address, an http or https URL. A nil client
+// means [http.DefaultClient]. NewGuard sends no request. The guard never follows redirects, which
+// could leak the fence to another service.
 func NewGuard(client *http.Client, address string) (*Guard, error) {
 	u, err := url.Parse(address)
 	if err != nil {
-		return nil, fmt.Errorf("httpguard: the address of the seal: %w", err)
+		return nil, fmt.Errorf("httpguard: invalid seal URL: %w", err)
 	}
 	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("httpguard: the address of the seal is %q; want http://HOST/PATH or https://HOST/PATH", u.Redacted())
+		return nil, fmt.Errorf("httpguard: invalid seal URL %q; want http(s)://HOST/PATH", u.Redacted())
 	}
 	if client == nil {
 		client = http.DefaultClient
@@ -82,31 +85,30 @@ func NewGuard(client *http.Client, address string) (*Guard, error) {
 	return g, nil
 }
 
-// Seal asks the service to raise its mark of f.Lock to f. nil means that the service
-// has said that f is the mark. A refusal is a *[piton.StaleError] whose Mark has the
-// token and no holder, which the service does not tell. After any other error it is
-// unknown whether the service is sealed; sealing again is safe.
+// Seal raises the service's high-water mark for f.Lock to f. If f is stale, it returns a
+// *[piton.StaleError] with an empty Mark.Holder, which the service does not disclose. After any
+// other error, including cancellation, the seal may have been recorded and a retry is safe.
 func (g *Guard) Seal(ctx context.Context, f piton.Fence) error {
 	if err := validate(f); err != nil {
 		return err
 	}
-	sent := watch(ctx)
-	req, err := http.NewRequestWithContext(sent, http.MethodPut, g.url, http.NoBody)
+	traced := withTrace(ctx)
+	req, err := http.NewRequestWithContext(traced, http.MethodPut, g.url, http.NoBody)
 	if err != nil {
-		return unsealed(f, err)
+		return sealError(f, err)
 	}
 	req.Header.Set(Header, f.String())
 	resp, err := g.client.Do(req)
 	if err != nil {
-		return unsealed(f, sent.explain(err))
+		return sealError(f, traced.wrapError(err))
 	}
 	defer func() {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxProblemBytes) // so that the connection can be used again
+		_, _ = io.CopyN(io.Discard, resp.Body, maxProblemBytes) // allows connection reuse
 		_ = resp.Body.Close()
 	}()
-	// A catch-all page or a proxy can answer 2xx as well: the header shows that a
-	// SealHandler did.
-	if mark, err := piton.ParseFence(resp.Header.Get(Header)); resp.StatusCode == http.StatusNoContent && err == nil && mark == f {
+	// A proxy or catch-all route can also return 2xx. Only a SealHandler echoes the fence.
+	mark, err := piton.ParseFence(resp.Header.Get(Header))
+	if resp.StatusCode == http.StatusNoContent && err == nil && mark == f {
 		return nil
 	}
 	problem := CheckResponse(resp)
@@ -115,11 +117,11 @@ func (g *Guard) Seal(ctx context.Context, f piton.Fence) error {
 	case errors.As(problem, &stale):
 		return stale
 	case problem != nil:
-		return unsealed(f, problem)
+		return sealError(f, problem)
 	}
-	return unsealed(f, fmt.Errorf("%s is not the answer of a SealHandler; is this its address?", resp.Status))
+	return sealError(f, fmt.Errorf("response %s is not from a SealHandler; check the URL", resp.Status))
 }
 
-func unsealed(f piton.Fence, err error) error {
+func sealError(f piton.Fence, err error) error {
 	return fmt.Errorf("httpguard: seal of %q with token %d: %w", f.Lock, f.Token, err)
 }

@@ -18,19 +18,19 @@ func TestSealHandler(t *testing.T) {
 	s := newStore(held)
 	h := service(s, write)
 	for range 2 {
-		w := answer(h, request(t, "PUT", "/fence", nil, held))
+		w := record(h, request(t, "PUT", "/fence", nil, held))
 		if w.Code != 204 || w.Header().Get(httpguard.Header) != held.String() {
 			t.Errorf("seal of the mark: %d %v", w.Code, w.Header())
 		}
 	}
-	w := answer(h, request(t, "PUT", "/fence", nil, old))
+	w := record(h, request(t, "PUT", "/fence", nil, old))
 	wantProblem(t, w, httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Lock: held.Lock, Token: 41, Mark: 42})
 	if strings.Contains(w.Body.String(), held.Holder) || w.Header().Get(httpguard.Header) != "" {
-		t.Errorf("the refusal tells the mark's holder: %v %s", w.Header(), w.Body)
+		t.Errorf("the rejection discloses the mark's holder: %v %s", w.Header(), w.Body)
 	}
-	wantProblem(t, answer(h, request(t, "PUT", "/fence", nil)), httpguard.Problem{Type: httpguard.TypeRequired, Status: 428})
+	wantProblem(t, record(h, request(t, "PUT", "/fence", nil)), httpguard.Problem{Type: httpguard.TypeRequired, Status: 428})
 	for _, method := range []string{"GET", "HEAD", "POST", "DELETE"} {
-		if w := answer(h, request(t, method, "/fence", nil, young)); w.Code != 405 || w.Header().Get("Allow") != "PUT" {
+		if w := record(h, request(t, method, "/fence", nil, newer)); w.Code != 405 || w.Header().Get("Allow") != "PUT" {
 			t.Errorf("%s: %d %v", method, w.Code, w.Header())
 		}
 	}
@@ -43,11 +43,11 @@ type guardFunc func(ctx context.Context, f piton.Fence) error
 
 func (g guardFunc) Seal(ctx context.Context, f piton.Fence) error { return g(ctx, f) }
 
-// Whatever a guard says but nil and its refusal of this fence is unknown.
-func TestASealWithoutAnAnswerIsUnknown(t *testing.T) {
-	for _, err := range []error{errors.New("down"), piton.ErrNotSealed, errors.Join(piton.ErrUnknown, &piton.StaleError{Fence: held, Mark: young}), &piton.StaleError{Fence: old, Mark: young}} {
+// Any guard error other than a rejection of this fence is an unknown outcome.
+func TestFailedSealIsUnknown(t *testing.T) {
+	for _, err := range []error{errors.New("down"), piton.ErrNotSealed, errors.Join(piton.ErrUnknown, &piton.StaleError{Fence: held, Mark: newer}), &piton.StaleError{Fence: old, Mark: newer}} {
 		h := httpguard.SealHandler(guardFunc(func(context.Context, piton.Fence) error { return err }))
-		wantProblem(t, answer(h, request(t, "PUT", "/", nil, held)), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 503, Lock: held.Lock, Token: 42})
+		wantProblem(t, record(h, request(t, "PUT", "/", nil, held)), httpguard.Problem{Type: httpguard.TypeUnknown, Status: 503, Lock: held.Lock, Token: 42})
 	}
 }
 
@@ -63,7 +63,7 @@ func guardOf(t *testing.T, url string) *httpguard.Guard {
 func TestGuardSeal(t *testing.T) {
 	s := newStore(held)
 	g := guardOf(t, start(t, service(s, write)).URL+"/fence")
-	if err := errors.Join(g.Seal(t.Context(), held), g.Seal(t.Context(), young)); err != nil || s.marks[held.Lock] != young {
+	if err := errors.Join(g.Seal(t.Context(), held), g.Seal(t.Context(), newer)); err != nil || s.marks[held.Lock] != newer {
 		t.Errorf("seal: %v; the mark is %v", err, s.marks[held.Lock])
 	}
 	err := g.Seal(t.Context(), held)
@@ -74,13 +74,13 @@ func TestGuardSeal(t *testing.T) {
 	g = guardOf(t, start(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("it was sent") })).URL)
 	for _, f := range []piton.Fence{{Lock: "", Token: 1, Holder: "h"}, {Lock: "a\xff", Token: 1, Holder: "h"}, {Lock: "a", Token: 0, Holder: "h"}, {Lock: "a", Token: 1}} {
 		if err := g.Seal(t.Context(), f); err == nil || errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrUnknown) {
-			t.Errorf("seal of %+v: %v; want it refused before it is sent", f, err)
+			t.Errorf("seal of %+v: %v; want it rejected before it is sent", f, err)
 		}
 	}
 }
 
-// Only a SealHandler's answer about this very fence is a seal, or a refusal.
-func TestOtherAnswersAreNoSeal(t *testing.T) {
+// Only a SealHandler's response about the same fence counts as success or rejection.
+func TestSealIgnoresForeignResponses(t *testing.T) {
 	problem := func(status int, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/problem+json")
@@ -93,7 +93,7 @@ func TestOtherAnswersAreNoSeal(t *testing.T) {
 		"200 of a catch-all page": func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "welcome") },
 		"204 of something else":   func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) },
 		"204 about another fence": func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set(httpguard.Header, young.String())
+			w.Header().Set(httpguard.Header, newer.String())
 			w.WriteHeader(204)
 		},
 		"404":                      http.NotFound,
@@ -110,14 +110,13 @@ func TestOtherAnswersAreNoSeal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			err := guardOf(t, start(t, h).URL).Seal(t.Context(), held)
 			if err == nil || errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed) {
-				t.Errorf("seal: %v; want an error that is no refusal", err)
+				t.Errorf("seal: %v; want an error that is no rejection", err)
 			}
 		})
 	}
 }
 
-// A seal goes where it is addressed, and nowhere else.
-func TestASealFollowsNoRedirect(t *testing.T) {
+func TestSealDoesNotFollowRedirects(t *testing.T) {
 	elsewhere := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("the redirect was followed, with %v", r.Header)
 		w.Header().Set(httpguard.Header, r.Header.Get(httpguard.Header))
@@ -129,7 +128,7 @@ func TestASealFollowsNoRedirect(t *testing.T) {
 	}
 }
 
-func TestNewGuardRefuses(t *testing.T) {
+func TestNewGuardRejectsInvalidURL(t *testing.T) {
 	for _, address := range []string{"", "billing.example/fence", "ftp://billing.example", "http://", "unix:///run/x", "http://a\x00b"} {
 		if _, err := httpguard.NewGuard(nil, address); err == nil {
 			t.Errorf("the address %q was accepted", address)
@@ -137,9 +136,8 @@ func TestNewGuardRefuses(t *testing.T) {
 	}
 }
 
-// A service that knows a newer token than the coordinator has it lifted: the mark's
-// token is enough for that.
-func TestAForgetfulCoordinatorIsRepairedOverHTTP(t *testing.T) {
+// The token in a rejection is enough to repair a coordinator that lost its data.
+func TestTokenRepairOverHTTP(t *testing.T) {
 	s := newStore(piton.Fence{Lock: held.Lock, Token: 5000, Holder: "before"})
 	server := start(t, service(s, write))
 	locker, err := piton.New(memlock.New(), piton.WithGuards(guardOf(t, server.URL+"/fence")))
@@ -166,27 +164,27 @@ func TestAForgetfulCoordinatorIsRepairedOverHTTP(t *testing.T) {
 
 func TestCheckResponse(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer http.Handler
-		kind   string // "" for no problem
-		is     error
+		handler http.Handler
+		kind    string // "" for no problem
+		is      error
 	}{
-		"done":         {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(201) }), "", nil},
-		"its own 404":  {http.HandlerFunc(http.NotFound), "", nil},
-		"its own 412":  {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(412) }), "", nil},
-		"a proxy's":    {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(504) }), "about:blank", piton.ErrUnknown},
-		"stale":        {&httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Lock: held.Lock, Token: 42, Mark: 43}, httpguard.TypeStale, piton.ErrStale},
-		"not sealed":   {&httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 42}, httpguard.TypeNotSealed, piton.ErrNotSealed},
-		"another's":    {&httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 7}, httpguard.TypeNotSealed, piton.ErrUnknown},
-		"unknown":      {&httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}, httpguard.TypeUnknown, piton.ErrUnknown},
-		"rolled back":  {&httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 503}, httpguard.TypeRolledBack, nil},
-		"required":     {&httpguard.Problem{Type: httpguard.TypeRequired, Status: 428}, httpguard.TypeRequired, nil},
-		"a new type":   {&httpguard.Problem{Type: "https://example.com/x", Status: 409}, "", nil},
-		"of its own 5": {&httpguard.Problem{Type: "https://example.com/x", Status: 500}, "about:blank", piton.ErrUnknown},
+		"done":        {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(201) }), "", nil},
+		"its own 404": {http.HandlerFunc(http.NotFound), "", nil},
+		"its own 412": {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(412) }), "", nil},
+		"a proxy's":   {http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(504) }), "about:blank", piton.ErrUnknown},
+		"stale":       {&httpguard.Problem{Type: httpguard.TypeStale, Status: 412, Lock: held.Lock, Token: 42, Mark: 43}, httpguard.TypeStale, piton.ErrStale},
+		"not sealed":  {&httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 42}, httpguard.TypeNotSealed, piton.ErrNotSealed},
+		"another's":   {&httpguard.Problem{Type: httpguard.TypeNotSealed, Status: 412, Lock: held.Lock, Token: 7}, httpguard.TypeNotSealed, piton.ErrUnknown},
+		"unknown":     {&httpguard.Problem{Type: httpguard.TypeUnknown, Status: 500}, httpguard.TypeUnknown, piton.ErrUnknown},
+		"rolled back": {&httpguard.Problem{Type: httpguard.TypeRolledBack, Status: 503}, httpguard.TypeRolledBack, nil},
+		"required":    {&httpguard.Problem{Type: httpguard.TypeRequired, Status: 428}, httpguard.TypeRequired, nil},
+		"a new type":  {&httpguard.Problem{Type: "https://example.com/x", Status: 409}, "", nil},
+		"foreign 500": {&httpguard.Problem{Type: "https://example.com/x", Status: 500}, "about:blank", piton.ErrUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := request(t, "PUT", "/", nil, held)
 			w := httptest.NewRecorder()
-			c.answer.ServeHTTP(w, r)
+			c.handler.ServeHTTP(w, r)
 			resp := w.Result()
 			resp.Request = r
 			body := w.Body.String()
@@ -204,14 +202,14 @@ func TestCheckResponse(t *testing.T) {
 				t.Errorf("the body reads %q afterwards, %v; want %q", rest, err, body)
 			}
 			if err != nil && err.Error() == "" {
-				t.Error("no words")
+				t.Error("empty error message")
 			}
 		})
 	}
 }
 
-// An answer to HEAD has no body, and says all the same that it is a refusal, and why.
-func TestARefusedHeadIsNoAnswer(t *testing.T) {
+// A response to HEAD has no body, so the problem travels in a header.
+func TestRejectedHeadRequest(t *testing.T) {
 	odd := piton.Fence{Lock: "invoices/é \x7f\n\"7\"", Token: 41, Holder: "h"}
 	s := newStore(held, piton.Fence{Lock: odd.Lock, Token: 42, Holder: "other"})
 	mux := service(s, write)

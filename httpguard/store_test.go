@@ -14,7 +14,7 @@ import (
 	"github.com/pitonlock/piton/httpguard"
 )
 
-// store is a guarded storage in memory: a transaction keeps the marks from moving.
+// store is a guarded storage in memory. An open transaction blocks seals.
 type store struct {
 	marking sync.RWMutex
 	marks   map[string]piton.Fence
@@ -23,9 +23,9 @@ type store struct {
 	values   map[string]string
 	begun    int
 	onBegin  func(ctx context.Context) error
-	onCommit func() error // an error is COMMIT's
-	late     error        // what Tx returns although it has committed
-	tries    int          // how often Tx rolls back and runs its function again
+	onCommit func() error // an error fails the commit
+	late     error        // returned by Tx after a successful commit
+	tries    int          // number of times that Tx rolls back and retries
 }
 
 type memTx struct {
@@ -106,14 +106,14 @@ func (s *store) transactions() int {
 var (
 	old   = piton.Fence{Lock: "invoices/7", Token: 41, Holder: "holder-of-41"}
 	held  = piton.Fence{Lock: "invoices/7", Token: 42, Holder: "holder-of-42"}
-	young = piton.Fence{Lock: "invoices/7", Token: 43, Holder: "holder-of-43"}
+	newer = piton.Fence{Lock: "invoices/7", Token: 43, Holder: "holder-of-43"}
 )
 
 var quiet = log.New(io.Discard, "", 0)
 
 type handle = func(w http.ResponseWriter, r *http.Request, tx *memTx) error
 
-// write is the handler that most tests use: it keeps the body under "v".
+// write is a handler that stores the request body under "v".
 func write(w http.ResponseWriter, r *http.Request, tx *memTx) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -126,7 +126,7 @@ func write(w http.ResponseWriter, r *http.Request, tx *memTx) error {
 	return err
 }
 
-// service has the invoices of s, each under its own lock, and the address of the seal.
+// service routes seals and invoices to s. Each invoice has its own lock.
 func service(s *store, h handle, opts ...httpguard.Option) *http.ServeMux {
 	mux := http.NewServeMux()
 	lock := func(r *http.Request) string { return "invoices/" + r.PathValue("id") }
@@ -156,8 +156,8 @@ func request(tb testing.TB, method, url string, body io.Reader, fences ...piton.
 	return r
 }
 
-// answer is what h answers to r, without a network.
-func answer(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
+// record calls h directly and returns its response.
+func record(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	if r.Body == nil {
 		r.Body = http.NoBody // as a server does

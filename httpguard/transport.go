@@ -13,25 +13,24 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Transport is an [http.RoundTripper] that shows the fence of the lease that a
-// request's context belongs to. A request without a lease passes unchanged, and a
-// header that the caller has set is left alone.
+// Transport is an [http.RoundTripper] that adds [Header] to requests whose context belongs to a
+// lease. It keeps a header set by the caller. After a redirect to another scheme or host, it
+// removes the header.
 //
-// The header goes to the host that the caller addressed: not to where a redirect
-// leads, unless scheme and host are the same on the whole way.
-//
-// When the lease is over nothing is sent, and errors.Is finds why, such as
-// [piton.ErrLost] or [piton.ErrReleased]. That spares a request; what makes a late
-// one harmless is the service. When a guarded request was perhaps sent and no answer
-// came, the error wraps [piton.ErrUnknown]. A [http.Client] with a Timeout hides
-// that; give the context a deadline instead.
+// If the lease has ended, nothing is sent and the error wraps the cause, such as [piton.ErrLost]
+// or [piton.ErrReleased]. If the request may have been sent but no response arrived, the error
+// wraps [piton.ErrUnknown]. [http.Client.Timeout] discards that information, so use a context
+// deadline instead.
 type Transport struct {
-	Base  http.RoundTripper // nil means http.DefaultTransport
-	Hosts []string          // who is shown fences, as "host" or "host:port" of the URL; none means every host that the caller addresses
+	// Base sends the requests. If nil, http.DefaultTransport is used.
+	Base http.RoundTripper
+
+	// Hosts lists the hosts that receive the lease's fence, each as "host" or "host:port" exactly
+	// as in the URL. If empty, every host receives it.
+	Hosts []string
 }
 
-// RoundTrip implements [http.RoundTripper]. It does not look into the answer:
-// [CheckResponse] does.
+// RoundTrip implements [http.RoundTripper]. Use [CheckResponse] to interpret the response.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	base := t.Base
 	if base == nil {
@@ -41,36 +40,34 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if _, set := req.Header[Header]; !leased && !set {
 		return base.RoundTrip(req)
 	}
-	if err := over(req.Context()); err != nil {
+	if err := leaseErr(req.Context()); err != nil {
 		if req.Body != nil {
 			_ = req.Body.Close()
 		}
 		return nil, fmt.Errorf("httpguard: %s %s was not sent: %w", req.Method, req.URL.Redacted(), err)
 	}
-	sent := watch(req.Context())
-	out := req.Clone(sent)
-	t.show(out, f, leased)
+	traced := withTrace(req.Context())
+	out := req.Clone(traced)
+	t.setHeader(out, f, leased)
 	resp, err := base.RoundTrip(out)
 	if err != nil {
-		return nil, sent.explain(err)
+		return nil, traced.wrapError(err)
 	}
 	return resp, nil
 }
 
-// CloseIdleConnections closes those of Base, as [http.Client.CloseIdleConnections] asks for.
+// CloseIdleConnections closes the idle connections of Base.
 func (t *Transport) CloseIdleConnections() {
 	(&http.Client{Transport: t.Base}).CloseIdleConnections()
 }
 
-// show sets the header of out, or removes one that http.Client has copied there
-// from before a redirect.
-func (t *Transport) show(out *http.Request, f piton.Fence, leased bool) {
+// setHeader adds the fence to out, or removes one that http.Client copied across a redirect.
+func (t *Transport) setHeader(out *http.Request, f piton.Fence, leased bool) {
 	_, set := out.Header[Header]
 	switch {
-	case !direct(out):
+	case !isSameOrigin(out):
 		out.Header.Del(Header)
-	case set || !leased:
-	case len(t.Hosts) == 0 || slices.ContainsFunc(t.Hosts, func(h string) bool { return strings.EqualFold(h, out.URL.Host) }):
+	case leased && !set && t.allowsHost(out.URL.Host):
 		if out.Header == nil {
 			out.Header = http.Header{}
 		}
@@ -78,9 +75,13 @@ func (t *Transport) show(out *http.Request, f piton.Fence, leased bool) {
 	}
 }
 
-// direct tells whether r goes where the caller sent it: every redirect before it
-// stayed within one scheme and host.
-func direct(r *http.Request) bool {
+func (t *Transport) allowsHost(host string) bool {
+	matches := func(h string) bool { return strings.EqualFold(h, host) }
+	return len(t.Hosts) == 0 || slices.ContainsFunc(t.Hosts, matches)
+}
+
+// isSameOrigin reports whether every redirect that led to r kept the scheme and host.
+func isSameOrigin(r *http.Request) bool {
 	for r.Response != nil {
 		from := r.Response.Request
 		if from == nil || !strings.EqualFold(from.URL.Scheme, r.URL.Scheme) || !strings.EqualFold(from.URL.Host, r.URL.Host) {
@@ -91,9 +92,9 @@ func direct(r *http.Request) bool {
 	return true
 }
 
-// over returns why the lease of ctx, or ctx itself, has ended. It reads the clock
-// and does not depend on timers having fired.
-func over(ctx context.Context) error {
+// leaseErr returns why ctx or its lease has ended, or nil. It checks the clock because timers may
+// not have fired yet after a pause.
+func leaseErr(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return withCause(ctx, err)
 	}
@@ -104,44 +105,44 @@ func over(ctx context.Context) error {
 	return nil
 }
 
-// attempt notices whether anything of a request can have been sent.
-type attempt struct {
+// tracedContext records whether a request obtained a connection.
+type tracedContext struct {
 	context.Context
-	asked, connected atomic.Bool
+	connRequested, connected atomic.Bool
 }
 
-func watch(ctx context.Context) *attempt {
-	a := &attempt{}
-	a.Context = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { a.asked.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true) },
+func withTrace(ctx context.Context) *tracedContext {
+	c := &tracedContext{}
+	c.Context = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { c.connRequested.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { c.connected.Store(true) },
 	})
-	return a
+	return c
 }
 
-// explain adds why the context ended, and that the outcome is unknown unless no
-// connection was had. A base that reports nothing of it leaves that open.
-func (a *attempt) explain(err error) error {
-	err = withCause(a, err)
-	if a.asked.Load() && !a.connected.Load() {
+// wrapError marks err as an unknown outcome, unless the transport tried to connect and failed. A
+// transport that does not support httptrace may have sent the request.
+func (c *tracedContext) wrapError(err error) error {
+	err = withCause(c, err)
+	if c.connRequested.Load() && !c.connected.Load() {
 		return err
 	}
-	return &lostAnswer{err}
+	return &noResponseError{err}
 }
 
-// lostAnswer keeps the Timeout of the error in it, which url.Error asks for.
-type lostAnswer struct{ err error }
+// noResponseError wraps piton.ErrUnknown and preserves the Timeout method that url.Error uses.
+type noResponseError struct{ err error }
 
-func (e *lostAnswer) Error() string {
-	return "httpguard: the request may have been carried out or not: " + e.err.Error()
+func (e *noResponseError) Error() string {
+	return "httpguard: the request may or may not have been applied: " + e.err.Error()
 }
-func (e *lostAnswer) Unwrap() []error { return []error{piton.ErrUnknown, e.err} }
-func (e *lostAnswer) Timeout() bool {
+func (e *noResponseError) Unwrap() []error { return []error{piton.ErrUnknown, e.err} }
+func (e *noResponseError) Timeout() bool {
 	var t interface{ Timeout() bool }
 	return errors.As(e.err, &t) && t.Timeout()
 }
 
-// withCause adds why ctx ended to an error that was made of it.
+// withCause adds the cancellation cause of ctx, if any, to err.
 func withCause(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	if cause == nil || errors.Is(err, cause) {

@@ -18,12 +18,12 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-type tripper func(r *http.Request) (*http.Response, error)
+type roundTripFunc func(r *http.Request) (*http.Response, error)
 
-func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// holding returns a lease on held.Lock.
-func holding(t *testing.T, c piton.Coordinator, opts ...piton.Option) *piton.Lease {
+// acquire returns a lease on held.Lock.
+func acquire(t *testing.T, c piton.Coordinator, opts ...piton.Option) *piton.Lease {
 	t.Helper()
 	locker, err := piton.New(c, opts...)
 	if err != nil {
@@ -40,8 +40,8 @@ func holding(t *testing.T, c piton.Coordinator, opts ...piton.Option) *piton.Lea
 	return lease
 }
 
-func TestTransportShowsTheFence(t *testing.T) {
-	lease := holding(t, memlock.New())
+func TestTransportSetsHeader(t *testing.T) {
+	lease := acquire(t, memlock.New())
 	for name, c := range map[string]struct {
 		ctx   context.Context
 		hosts []string
@@ -57,7 +57,7 @@ func TestTransportShowsTheFence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			transport := &httpguard.Transport{Hosts: c.hosts, Base: tripper(func(r *http.Request) (*http.Response, error) {
+			transport := &httpguard.Transport{Hosts: c.hosts, Base: roundTripFunc(func(r *http.Request) (*http.Response, error) {
 				got = r.Header.Values(httpguard.Header)
 				return &http.Response{StatusCode: 200, Body: http.NoBody, Request: r}, nil
 			})}
@@ -80,10 +80,9 @@ func TestTransportShowsTheFence(t *testing.T) {
 	}
 }
 
-// The header is not for whoever a redirect names, whether the transport or the
-// caller has set it.
-func TestTheFenceIsNotForwarded(t *testing.T) {
-	lease := holding(t, memlock.New())
+// This holds whether the transport or the caller set the header.
+func TestCrossOriginRedirectDropsFence(t *testing.T) {
+	lease := acquire(t, memlock.New())
 	show := func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen", r.Header.Get(httpguard.Header)) }
 	away := http.NewServeMux()
 	away.HandleFunc("/", show)
@@ -110,28 +109,27 @@ func TestTheFenceIsNotForwarded(t *testing.T) {
 			}
 			_ = resp.Body.Close()
 			if got := resp.Header.Get("Seen"); (got == lease.Fence().String()) != want || got != "" && !want {
-				t.Errorf("%s, set by the caller: %v: the end of the way saw %q", path, own, got)
+				t.Errorf("%s, set by the caller: %v: the final server saw %q", path, own, got)
 			}
 		}
 	}
 }
 
-// failing is a coordinator whose renewals fail.
-type failing struct{ piton.Coordinator }
+type failingRenewals struct{ piton.Coordinator }
 
-func (failing) Renew(context.Context, piton.Grant) (piton.Grant, error) {
+func (failingRenewals) Renew(context.Context, piton.Grant) (piton.Grant, error) {
 	return piton.Grant{}, errors.New("away")
 }
 
-func TestNothingIsSentAfterTheLease(t *testing.T) {
+func TestNothingIsSentAfterLeaseEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		transport := &httpguard.Transport{Base: tripper(func(*http.Request) (*http.Response, error) {
+		transport := &httpguard.Transport{Base: roundTripFunc(func(*http.Request) (*http.Response, error) {
 			t.Error("sent")
 			return nil, errors.New("sent")
 		})}
 		wantNot := func(what string, ctx context.Context, want error) {
 			t.Helper()
-			body := &closing{}
+			body := &closeRecorder{}
 			r := request(t, "PUT", "http://billing.example/", body).WithContext(ctx)
 			_, err := (&http.Client{Transport: transport}).Do(r)
 			if !errors.Is(err, want) || errors.Is(err, piton.ErrUnknown) {
@@ -141,37 +139,41 @@ func TestNothingIsSentAfterTheLease(t *testing.T) {
 				t.Errorf("%s: the body was left open", what)
 			}
 		}
-		lost := holding(t, failing{memlock.New()}, piton.WithTTL(3*time.Second))
+		lost := acquire(t, failingRenewals{memlock.New()}, piton.WithTTL(3*time.Second))
 		time.Sleep(4 * time.Second)
 		wantNot("a lost lease", lost.Context(), piton.ErrLost)
-		wantNot("a lost lease, its end cut off", context.WithoutCancel(lost.Context()), piton.ErrLost)
+		wantNot("a lost lease, without cancellation", context.WithoutCancel(lost.Context()), piton.ErrLost)
 
-		released := holding(t, memlock.New())
+		released := acquire(t, memlock.New())
 		if err := released.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		wantNot("a released lease", released.Context(), piton.ErrReleased)
 
-		cancelled, cancel := context.WithCancel(holding(t, memlock.New()).Context())
+		canceled, cancel := context.WithCancel(acquire(t, memlock.New()).Context())
 		cancel()
-		wantNot("a cancelled context", cancelled, context.Canceled)
+		wantNot("a canceled context", canceled, context.Canceled)
 	})
 }
 
-type closing struct{ closed bool }
+type closeRecorder struct{ closed bool }
 
-func (c *closing) Read([]byte) (int, error) { return 0, errors.New("read") }
-func (c *closing) Close() error             { c.closed = true; return nil }
+func (c *closeRecorder) Read([]byte) (int, error) { return 0, errors.New("read") }
+func (c *closeRecorder) Close() error             { c.closed = true; return nil }
 
-// An answer that did not come is unknown, unless nobody was reached at all.
-func TestALostAnswerIsUnknown(t *testing.T) {
-	lease := holding(t, memlock.New())
+// A missing response is an unknown outcome, unless no connection was made.
+func TestLostResponseIsUnknown(t *testing.T) {
+	lease := acquire(t, memlock.New())
 	cut := start(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
-	silent := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	// The deadline passes only after the request has arrived.
+	short, expire := context.WithCancelCause(lease.Context())
+	defer expire(nil)
+	silent := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		expire(context.DeadlineExceeded)
+		<-r.Context().Done()
+	}))
 	nobody := httptest.NewServer(http.NotFoundHandler())
 	nobody.Close()
-	short, cancel := context.WithTimeout(lease.Context(), 20*time.Millisecond)
-	defer cancel()
 	c := &http.Client{Transport: &httpguard.Transport{Base: client(t).Transport}}
 	for name, try := range map[string]struct {
 		url     string
@@ -194,10 +196,10 @@ func TestALostAnswerIsUnknown(t *testing.T) {
 	}
 }
 
-// A base that does not tell about connections leaves it open whether it has sent.
-func TestAForeignTransportsErrorIsUnknown(t *testing.T) {
+// A transport without httptrace support may have sent the request.
+func TestCustomTransportErrorIsUnknown(t *testing.T) {
 	failed := errors.New("failed")
-	transport := &httpguard.Transport{Base: tripper(func(*http.Request) (*http.Response, error) { return nil, failed })}
+	transport := &httpguard.Transport{Base: roundTripFunc(func(*http.Request) (*http.Response, error) { return nil, failed })}
 	_, err := transport.RoundTrip(request(t, "PUT", "http://billing.example/", nil, held))
 	if !errors.Is(err, piton.ErrUnknown) || !errors.Is(err, failed) {
 		t.Errorf("got %v", err)
@@ -207,7 +209,6 @@ func TestAForeignTransportsErrorIsUnknown(t *testing.T) {
 	}
 }
 
-// http.Client closes idle connections by the transport that it has.
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	closed := make(chan struct{}, 1)
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
