@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// MissingTable tells whether err says that a table does not exist.
+// MissingTable reports whether err means that a table does not exist.
 func MissingTable(err error) bool {
 	if err == nil {
 		return false
@@ -18,14 +18,14 @@ func MissingTable(err error) bool {
 	return State(err) == "42P01" || MySQL(err) == 1146 || strings.Contains(err.Error(), "no such table: ")
 }
 
-// Forbidden tells whether err says that the user may not do this, or that the
-// database is read-only.
+// Forbidden reports whether err means that a privilege is missing or the database is read-only.
 func Forbidden(err error) bool {
 	if err == nil {
 		return false
 	}
 	switch MySQL(err) {
-	case 1044, 1142, 1143, 1227, 1290, 1370:
+	case 1044, 1142, 1143, 1227, 1370, // access denied: database, table, column, global, routine
+		1290: // server is read-only
 		return true
 	}
 	switch State(err) {
@@ -35,8 +35,8 @@ func Forbidden(err error) bool {
 	return strings.Contains(err.Error(), "attempt to write a readonly database")
 }
 
-// Conflict tells whether err says that the statement lost against another one, was
-// rolled back, and may be sent again.
+// Conflict reports whether a statement was rolled back because of a concurrent transaction and
+// can be retried.
 func Conflict(err error) bool {
 	switch MySQL(err) {
 	case 1020, 1213: // record has changed, deadlock
@@ -49,7 +49,7 @@ func Conflict(err error) bool {
 	return false
 }
 
-// State returns the five characters that PostgreSQL's drivers report.
+// State returns the SQLSTATE of a PostgreSQL error, or "".
 func State(err error) string {
 	var e interface{ SQLState() string }
 	if errors.As(err, &e) {
@@ -58,11 +58,11 @@ func State(err error) string {
 	return ""
 }
 
-// SQLite returns the primary result code of SQLite, 0 when there is none.
+// SQLite returns the primary result code of a SQLite error, or 0.
 func SQLite(err error) int { return SQLiteExtended(err) & 0xff }
 
-// SQLiteExtended returns the extended result code of SQLite, or the primary one of a
-// driver that tells no more, 0 when there is none.
+// SQLiteExtended returns the extended result code of a SQLite error, or 0. Some drivers report
+// only the primary code.
 func SQLiteExtended(err error) int {
 	var e interface{ Code() int } // modernc.org/sqlite
 	if errors.As(err, &e) {
@@ -74,7 +74,7 @@ func SQLiteExtended(err error) int {
 	return 0
 }
 
-// MySQL returns the number of an error of MySQL or MariaDB, 0 when there is none.
+// MySQL returns the number of a MySQL or MariaDB error, or 0.
 func MySQL(err error) uint16 {
 	n := field(err, "MySQLError", "Number")
 	if n.IsValid() && n.Kind() == reflect.Uint16 {
@@ -83,7 +83,7 @@ func MySQL(err error) uint16 {
 	return 0
 }
 
-// MySQLState returns the SQLSTATE of an error of MySQL or MariaDB.
+// MySQLState returns the SQLSTATE of a MySQL or MariaDB error, or "".
 func MySQLState(err error) string {
 	var state []byte
 	if f := field(err, "MySQLError", "SQLState"); f.IsValid() && f.Kind() == reflect.Array {
@@ -94,20 +94,20 @@ func MySQLState(err error) string {
 	return string(state)
 }
 
-// field reads a field of a driver's error that has no method for it, anywhere in the
-// tree of err; no driver is imported here.
-func field(err error, kind, name string) reflect.Value {
-	if v := reflect.Indirect(reflect.ValueOf(err)); v.Kind() == reflect.Struct && v.Type().Name() == kind {
+// field finds a struct of the given type name in err's tree and returns the named field, or the
+// zero Value. Some drivers expose their codes only as fields.
+func field(err error, typeName, name string) reflect.Value {
+	if v := reflect.Indirect(reflect.ValueOf(err)); v.Kind() == reflect.Struct && v.Type().Name() == typeName {
 		if f := v.FieldByName(name); f.IsValid() {
 			return f
 		}
 	}
 	switch e := err.(type) {
 	case interface{ Unwrap() error }:
-		return field(e.Unwrap(), kind, name)
+		return field(e.Unwrap(), typeName, name)
 	case interface{ Unwrap() []error }:
 		for _, err := range e.Unwrap() {
-			if f := field(err, kind, name); f.IsValid() {
+			if f := field(err, typeName, name); f.IsValid() {
 				return f
 			}
 		}
@@ -115,8 +115,8 @@ func field(err error, kind, name string) reflect.Value {
 	return reflect.Value{}
 }
 
-// CheckDriver refuses a database whose driver, as far as its name tells, speaks
-// another dialect ("postgres", "mysql", "sqlite") than the caller says.
+// CheckDriver returns an error if db uses a well-known driver for a dialect other than the given
+// one: "postgres", "mysql" or "sqlite". Unknown drivers pass.
 func CheckDriver(db *sql.DB, dialect string) error {
 	t := reflect.TypeOf(db.Driver())
 	for t.Kind() == reflect.Pointer {

@@ -47,7 +47,7 @@ func TestCodesAreFoundInChains(t *testing.T) {
 	}
 }
 
-func TestWhatIsMissingOrForbidden(t *testing.T) {
+func TestMissingTableAndForbidden(t *testing.T) {
 	for _, err := range []error{stateError("42P01"), &MySQLError{1146}, errors.New("SQL logic error: no such table: piton_marks (1)")} {
 		if !MissingTable(err) || Forbidden(err) {
 			t.Errorf("%v is not a missing table", err)
