@@ -115,8 +115,8 @@ func TestHTTPExitCodes(t *testing.T) {
 	}{
 		"http GET $URL/invoices/7":         {1, "no such invoice\n", "GET URL/invoices/7: 404 Not Found"},
 		"http PUT $URL/old/7 -d x":         {1, "", "PUT URL/old/7: 301 Moved Permanently: write /invoices/7"},
-		"http PUT $URL/invoices/8 -d x":    {64, "", `PUT URL/invoices/8: httpguard: 403 The fence is of another lock: The fence is of the lock "invoices/7"; want that of "invoices/8".`},
-		"http PUT $URL/lost -d x":          {74, "", "PUT URL/lost: httpguard: the request may have been carried out or not: EOF"},
+		"http PUT $URL/invoices/8 -d x":    {64, "", `PUT URL/invoices/8: httpguard: 403 The fence is for another lock: The fence is for lock "invoices/7"; want "invoices/8".`},
+		"http PUT $URL/lost -d x":          {74, "", "PUT URL/lost: httpguard: the request may or may not have been applied: EOF"},
 		"http GET http://127.0.0.1:1/x":    {69, "", "GET http://127.0.0.1:1/x: nothing was sent: dial tcp 127.0.0.1:1: connect: connection refused"},
 		"sql -c 'SELECT 1'":                {64, "", "there is no database"},
 		"http DELETE http://u:s3cret@[::1": {64, "", "is no address of a service"},
@@ -183,7 +183,7 @@ func TestServicesAsGuards(t *testing.T) {
 		"http://" + silent.Addr().String():         {69, "does not answer: it accepts connections, but answers nothing"},
 		s.URL + "/invoices/7":                      {64, "that address wants a fence that is sealed already; write the address of its seal"},
 		"http:///fence":                            {64, "names no host"},
-		s.URL + "/old/7":                           {69, "is not the answer of a SealHandler; is this its address?"},
+		s.URL + "/old/7":                           {69, "is not from a SealHandler; check the URL"},
 	} {
 		p := start(t, []string{state(t)}, "run", "--guard", url, "l", "--", "echo", "never")
 		p.exits(want.code)
