@@ -171,7 +171,7 @@ func (a *acquisition) ended(ctx context.Context) error {
 	case a.silence != nil:
 		return fmt.Errorf("piton: acquiring lock %q: %w (%w: %w)", a.lock, why, ErrUnavailable, a.silence)
 	case late:
-		return fmt.Errorf("piton: acquiring lock %q: %w (%w: no answer until then)", a.lock, why, ErrUnavailable)
+		return fmt.Errorf("piton: acquiring lock %q: %w (%w: no response)", a.lock, why, ErrUnavailable)
 	}
 	return fmt.Errorf("piton: acquiring lock %q: %w", a.lock, why)
 }
@@ -306,11 +306,11 @@ func (a *acquisition) forgo(ctx context.Context, lock, holder string) {
 func checkGrant(g Grant, r Request) error {
 	switch {
 	case g.Lock != r.Lock || g.Holder != r.Holder:
-		return fmt.Errorf("piton: the coordinator granted %v for a request of holder %s on %q", g.Fence, r.Holder, r.Lock)
+		return fmt.Errorf("piton: the coordinator granted %v; want holder %s and lock %q", g.Fence, r.Holder, r.Lock)
 	case g.Token <= r.Floor || g.Token > MaxToken:
 		return fmt.Errorf("piton: the coordinator granted token %d; want %d to %d", g.Token, r.Floor+1, MaxToken)
 	case g.TTL <= margin(g.TTL):
-		return fmt.Errorf("piton: the coordinator granted a TTL of %v, which leaves no time to use it", g.TTL)
+		return fmt.Errorf("piton: the coordinator granted a TTL of %v, too short to use", g.TTL)
 	}
 	return nil
 }

@@ -309,7 +309,7 @@ func (h *heartbeats) answered(r *renewal, g Grant, err error) {
 	}
 	g.Fence = r.grant.Fence // what is renewed stays what it is
 	if err == nil && g.TTL <= margin(g.TTL) {
-		err = fmt.Errorf("piton: the coordinator renewed for %v, which leaves no time to use it", g.TTL)
+		err = fmt.Errorf("piton: the coordinator renewed for %v, too short to use", g.TTL)
 	}
 	switch {
 	case b.at < 0 || b.repair || l.grant.Load().Token != r.grant.Token:

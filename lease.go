@@ -140,7 +140,7 @@ func (l *Lease) Confirm(ctx context.Context) error {
 	case lost != nil:
 		return lost
 	case err != nil:
-		return fmt.Errorf("piton: renewal of %v: %w: %w", r.grant.Fence, ErrUnavailable, err)
+		return fmt.Errorf("piton: renewing %v: %w: %w", r.grant.Fence, ErrUnavailable, err)
 	case asLost(l.Err()) != nil: // meanwhile, for good
 		return l.Err()
 	}
@@ -213,7 +213,7 @@ func (l *Lease) releaseBeside(ctx context.Context, counted bool, b *giveBack) er
 	case err := <-answer:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("piton: release of %v was sent, the answer is missing: %w: %w", l.Fence(), ErrUnknown, context.Cause(ctx))
+		return fmt.Errorf("piton: releasing %v: %w: %w", l.Fence(), ErrUnknown, context.Cause(ctx))
 	}
 }
 
@@ -260,7 +260,7 @@ func (l *Lease) judge(b *giveBack) (Event, error) {
 		return event, err
 	}
 	time.AfterFunc(l.left(), l.gone) // if nobody tries again, it ends by itself
-	event.Kind, event.Err = EventReleaseFailed, fmt.Errorf("piton: release of %v: %w: %w", grant.Fence, ErrUnavailable, err)
+	event.Kind, event.Err = EventReleaseFailed, fmt.Errorf("piton: releasing %v: %w: %w", grant.Fence, ErrUnavailable, err)
 	return event, event.Err
 }
 

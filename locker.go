@@ -32,7 +32,7 @@ type Locker struct {
 // cannot be and what it should be.
 func New(c Coordinator, opts ...Option) (*Locker, error) {
 	if c == nil {
-		return nil, errors.New("piton: New was given a nil coordinator")
+		return nil, errors.New("piton: nil coordinator")
 	}
 	config, err := newConfig(opts)
 	if err != nil {
@@ -79,7 +79,7 @@ func (l *Locker) TryAcquire(ctx context.Context, lock string) (*Lease, error) {
 // admitted counts), and that of a release that failed.
 func (l *Locker) Do(ctx context.Context, lock string, work func(ctx context.Context, lease *Lease) error) (err error) {
 	if work == nil {
-		return errors.New("piton: Do was given no work function")
+		return errors.New("piton: nil work function")
 	}
 	if !l.enter(false) {
 		return ErrClosed
@@ -165,7 +165,7 @@ func (l *Locker) Close(ctx context.Context) error {
 func (l *Locker) inUse() string {
 	names := l.beats.names()
 	if len(names) == 0 {
-		return "a work or a request that has not returned"
+		return "a running work function or a pending request"
 	}
 	const most = 5
 	more := ""

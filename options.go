@@ -67,7 +67,7 @@ func newConfig(opts []Option) (config, error) {
 	c := config{ttl: defaultTTL, clock: clock.New()}
 	for i, o := range opts {
 		if o == nil {
-			return c, fmt.Errorf("piton: option %d is nil; leave it out", i+1)
+			return c, fmt.Errorf("piton: option %d is nil", i+1)
 		}
 		o(&c)
 	}
@@ -75,15 +75,15 @@ func newConfig(opts []Option) (config, error) {
 	case c.ttl < minTTL:
 		return c, fmt.Errorf("piton: TTL %v is too short; want at least %v", c.ttl, minTTL)
 	case c.ttl > maxTTL:
-		return c, fmt.Errorf("piton: TTL %v is too long; want at most %v: renewal keeps a lease for as long as the work takes, and after a crash others wait for a whole TTL", c.ttl, maxTTL)
+		return c, fmt.Errorf("piton: TTL %v is too long; want at most %v (leases are renewed automatically)", c.ttl, maxTTL)
 	case c.heartbeat < 0:
-		return c, fmt.Errorf("piton: heartbeat %v is negative; want more than 0 and at most half of the TTL, %v", c.heartbeat, c.ttl/2)
+		return c, fmt.Errorf("piton: heartbeat %v is negative; want more than 0 and at most %v", c.heartbeat, c.ttl/2)
 	case c.heartbeat > c.ttl/2:
-		return c, fmt.Errorf("piton: heartbeat %v is more than half of the TTL %v, so that one failed renewal would leave no time for a second; want at most %v", c.heartbeat, c.ttl, c.ttl/2)
+		return c, fmt.Errorf("piton: heartbeat %v is more than half of the TTL %v; want at most %v", c.heartbeat, c.ttl, c.ttl/2)
 	}
 	for _, g := range c.guards {
 		if g == nil {
-			return c, errors.New("piton: WithGuards was given a nil guard")
+			return c, errors.New("piton: nil guard")
 		}
 	}
 	return c, nil

@@ -186,7 +186,7 @@ func (h *heartbeats) renew(call *renewalCall, bound time.Duration) []RenewResult
 	}
 	results := h.batch.RenewBatch(ctx, grants)
 	if len(results) != len(grants) {
-		err := fmt.Errorf("piton: the coordinator answered %d of %d renewals", len(results), len(grants))
+		err := fmt.Errorf("piton: the coordinator returned %d results for %d renewals", len(results), len(grants))
 		results = make([]RenewResult, len(grants))
 		for i := range results {
 			results[i].Err = err

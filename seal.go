@@ -38,7 +38,7 @@ func (a *acquisition) seal(ctx context.Context, lease *Lease) error {
 		case !errors.As(err, &stale):
 			return fmt.Errorf("piton: sealing the storage for lock %q: %w", a.lock, err)
 		case repairs == mostRepairs:
-			return fmt.Errorf("piton: lock %q: %d repairs were not enough: %w", a.lock, repairs, err)
+			return fmt.Errorf("piton: lock %q: token still stale after %d repairs: %w", a.lock, repairs, err)
 		}
 		if err := a.repair(ctx, lease, stale); err != nil {
 			return err
@@ -85,7 +85,7 @@ func nameOf(g Guard) string {
 func (l *Lease) Seal(ctx context.Context, guards ...Guard) error {
 	for _, g := range guards {
 		if g == nil {
-			return errors.New("piton: Seal was given a nil guard")
+			return errors.New("piton: nil guard")
 		}
 	}
 	if err := l.Err(); err != nil {
@@ -107,7 +107,7 @@ func (l *Lease) Seal(ctx context.Context, guards ...Guard) error {
 // repair lifts the lease's token above the mark.
 func (a *acquisition) repair(ctx context.Context, lease *Lease, stale *StaleError) error {
 	if stale.Mark.Token > MaxToken-floorRoom {
-		return fmt.Errorf("piton: the storage's mark of lock %q has token %d, which no coordinator can have granted: look for what wrote it, then set it to the token of the latest lease (in SQL: UPDATE piton_marks SET token = ... WHERE \"lock\" = ...): %w", a.lock, stale.Mark.Token, stale)
+		return fmt.Errorf("piton: high-water mark %d of lock %q is implausibly large; reset it to the latest lease's token: %w", stale.Mark.Token, a.lock, stale)
 	}
 	old := *lease.grant.Load()
 	a.beats.pause(lease)
