@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/cmd/piton/internal/backend"
-	"github.com/pitonlock/piton/cmd/piton/internal/script"
+	"github.com/pitonlock/piton/cmd/piton/internal/sqlscript"
 	"github.com/pitonlock/piton/internal/sqlerr"
 	"github.com/pitonlock/piton/sqlguard"
 )
@@ -116,7 +116,7 @@ func (c *sqlCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	result := script.Result{JSON: c.JSON}
+	result := sqlscript.Result{JSON: c.JSON}
 	answering := ctx
 	if dialect != sqlguard.SQLite {
 		var stop func()
@@ -232,9 +232,9 @@ func readFile(name string) (content []byte, err error) {
 	return content, nil
 }
 
-func (c *sqlCmd) statements(dialect sqlguard.Dialect, texts []text) (all []script.Statement, err error) {
+func (c *sqlCmd) statements(dialect sqlguard.Dialect, texts []text) (all []sqlscript.Statement, err error) {
 	for _, t := range texts {
-		statements, err := script.Split(dialect, t.source, t.sql)
+		statements, err := sqlscript.Split(dialect, t.source, t.sql)
 		if err != nil {
 			return nil, &exitError{exitUsage, err.Error()}
 		}
@@ -249,7 +249,7 @@ func (c *sqlCmd) statements(dialect sqlguard.Dialect, texts []text) (all []scrip
 	return all, nil
 }
 
-func (c *sqlCmd) execute(ctx context.Context, tx *sql.Tx, dialect sqlguard.Dialect, s script.Statement, result *script.Result) error {
+func (c *sqlCmd) execute(ctx context.Context, tx *sql.Tx, dialect sqlguard.Dialect, s sqlscript.Statement, result *sqlscript.Result) error {
 	var args []any
 	if dialect == sqlguard.Postgres { // nothing is prepared that an earlier statement may have changed
 		args = append(args, pgx.QueryExecModeDescribeExec)
@@ -273,7 +273,7 @@ func (c *sqlCmd) execute(ctx context.Context, tx *sql.Tx, dialect sqlguard.Diale
 // statementError is a statement that failed.
 type statementError struct {
 	number int
-	script.Statement
+	sqlscript.Statement
 	err error
 }
 

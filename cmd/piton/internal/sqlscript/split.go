@@ -1,6 +1,6 @@
 // Package script takes SQL texts apart into statements, for one transaction that
 // somebody else begins and commits, and writes what they return.
-package script
+package sqlscript
 
 import (
 	"fmt"
