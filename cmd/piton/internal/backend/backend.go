@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	public "github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/internal/sqlerr"
 	"github.com/pitonlock/piton/internal/traits"
 	"github.com/pitonlock/piton/memlock"
@@ -52,9 +53,7 @@ type Backend struct {
 }
 
 // URLError is a URL that cannot be used as it is: a mistake of whoever wrote it.
-type URLError struct{ Problem string }
-
-func (e *URLError) Error() string { return e.Problem }
+type URLError = public.URLError
 
 // DefaultCoordinator is the URL of the embedded coordinator of this user, below
 // $XDG_STATE_HOME or ~/.local/state. It creates the folder, for this user only.
