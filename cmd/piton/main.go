@@ -4,6 +4,9 @@ package main
 
 import "github.com/pitonlock/piton/cmd/piton/internal/cli"
 
+// version is set by release builds with -ldflags "-X main.version=v1.2.3".
+var version string
+
 func main() {
-	cli.Main()
+	cli.Main(version)
 }

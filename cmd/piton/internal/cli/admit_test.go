@@ -39,7 +39,7 @@ func TestAdmitWithoutAFence(t *testing.T) {
 			script := exec.Command("sh", "-c", `{ "$PITON" admit `+c.admit+`; echo "INSERT INTO a VALUES (77);"; } | `+c.client)
 			script.Env = append(os.Environ(), "PITON_TEST_MAIN=1", "PITON="+os.Args[0], "URL="+raw, "PORT="+u.Port(), "DB="+u.Path[1:])
 			out, _ := script.CombinedOutput()
-			if !strings.Contains(string(out), "piton admit has failed: there is no fence") {
+			if !strings.Contains(string(out), "piton admit failed: no fence") {
 				t.Errorf("the client says %q", out)
 			}
 			j.sql(0, "0\n", "-c", "SELECT count(*) FROM a")

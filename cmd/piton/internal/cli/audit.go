@@ -120,7 +120,7 @@ func (c *auditCmd) Run(ctx context.Context) error {
 // packagesLast puts the packages behind the flags: the parser takes them only side by side.
 func packagesLast(args []string) []string {
 	alone := map[string]bool{} // flags that have no value
-	for _, command := range newParser(new(cli)).Model.Children {
+	for _, command := range newParser(new(grammar)).Model.Children {
 		for _, flag := range slices.Concat(command.AllFlags(false)...) {
 			if command.Name == args[0] && flag.IsBool() {
 				alone["--"+flag.Name], alone["-"+string(flag.Short)] = true, true

@@ -149,7 +149,7 @@ func TestAWaitOutlastsItsServer(t *testing.T) {
 	waiter := start(t, nil, "run", "--ttl", "5s", "--coordinator", "redis://"+proxy.Addr(), "outlasts", "--", "echo", "served")
 	waiter.says(&waiter.stderr, "waiting for lock")
 	proxy.Cut() // noticed at the latest when the lease that is waited for can be over
-	waiter.says(&waiter.stderr, "does not answer at present")
+	waiter.says(&waiter.stderr, "is temporarily unavailable")
 	proxy.Heal()
 	if err := holder.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func TestAFrozenServerIsLeftToItself(t *testing.T) {
 			if took := p.endedAt.Sub(began); took > c.atMost {
 				t.Errorf("it ended %v later; want %v at most", took, c.atMost)
 			}
-			if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, `lock "l" was not given back and ends by itself within 30s: `) || !strings.Contains(s, "does not answer") {
+			if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, `lock "l" was not released and expires within 30s: `) || !strings.Contains(s, "not responding") {
 				t.Errorf("stderr %q", s)
 			}
 			server.Resume(t)

@@ -2,226 +2,136 @@ package cli
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"os"
 	"strings"
-	"sync"
-	"text/tabwriter"
 	"time"
 
-	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/cmd/piton/internal/conformance"
 	"github.com/pitonlock/piton/locktest"
 )
 
 type checkCmd struct {
-	Coordinator string `arg:"" optional:"" name:"url" env:"PITON_COORDINATOR" help:"The coordinator to check, as for --coordinator. Default: the embedded one of this user."`
+	Coordinator string `arg:"" optional:"" name:"url" env:"PITON_COORDINATOR" help:"Coordinator to check. Default: the per-user file on this machine."`
 	JSON        bool   `env:"PITON_JSON" help:"Print one JSON object at the end."`
 }
 
 func (checkCmd) Help() string {
-	return `Takes locks with random names on the coordinator and checks there every law that Piton relies on:
-that tokens only grow, that nobody else renews or releases a lease, that a crashed holder's lock
-becomes free in time, that no name is taken for another. It takes about ten seconds, and more where
-leases are long: some minutes on a Consul that takes no TTL below 10 s. Other users of the server are not disturbed.
-
-Examples:
+	return `Tests each guarantee with randomly named locks, explains any failure, and cleans up.
+Other users of the server are not affected.
 
     piton check redis://cache:6379
-    piton check redis+cluster://node1,node2,node3
-    piton check redlock://redis1,redis2,redis3
-    piton check consul://localhost:8500
-    piton check --json postgres://app@db/app | jq '.laws[] | select(.kept | not)'
 
-A law about something that the coordinator does otherwise, such as one about queues where who waits asks again, "does not apply".
-For a law that does not hold, a paragraph says what to look for in the server's configuration.
-Whatever the check made is removed at the end, also when it is interrupted.
-
-Exit codes: 0 every law that applies holds; 1 one does not; 69 the coordinator does not answer; 64 usage.`
+Exit codes: 0 all applicable guarantees hold; 1 one fails; 64 usage;
+69 server unavailable.`
 }
 
 type checkJSON struct {
-	Coordinator string    `json:"coordinator"`
-	Kept        bool      `json:"kept"`
-	Laws        []lawJSON `json:"laws"`
-	Warnings    []string  `json:"warnings"`
-	GivesUp     string    `json:"gives_up"` // what no law asks for, and others have
+	Coordinator string          `json:"coordinator"`
+	Passed      bool            `json:"kept"`
+	Guarantees  []guaranteeJSON `json:"laws"`
+	Warnings    []string        `json:"warnings"`
+	Tradeoffs   string          `json:"gives_up"` // compared with other coordinators
 }
 
-type lawJSON struct {
-	Law    string `json:"law"`
-	Text   string `json:"text"`
-	Kept   bool   `json:"kept"`
-	Absent bool   `json:"not_promised,omitempty"` // the coordinator offers nothing that the law is about
-	Error  string `json:"error,omitempty"`
-	Advice string `json:"advice,omitempty"`
-	Took   int64  `json:"took_ms"`
+type guaranteeJSON struct {
+	Name          string `json:"law"`
+	Text          string `json:"text"`
+	Passed        bool   `json:"kept"`
+	NotApplicable bool   `json:"not_promised,omitempty"`
+	Error         string `json:"error,omitempty"`
+	Advice        string `json:"advice,omitempty"`
+	Millis        int64  `json:"took_ms"`
 }
 
-func (c *checkCmd) Run(ctx context.Context) (err error) {
+// Run checks the coordinator, and cleans up however the check ends.
+func (c *checkCmd) Run(ctx context.Context) error {
 	if err := backend.Missing("coordinator", c.Coordinator); err != nil {
 		return openError(err)
 	}
-	b, err := connection{Coordinator: c.Coordinator}.open(ctx)
+	conn := connection{c.Coordinator}
+	b, err := conn.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
 	if b.Local {
-		return &exitError{exitUsage, "memory: is a coordinator of this process alone, and there is nothing to check; name a server or a file"}
+		return usagef("coordinator memory: has no server to check; name a server or a file")
 	}
-	var id [8]byte
-	rand.Read(id[:])
-	prefix := "piton-check-" + hex.EncodeToString(id[:]) + "/"
-	usable := false
-	defer func() {
-		left := c.sweep(b, prefix)
-		if err == nil {
-			err = left
-		} else if left != nil && usable { // else it made nothing
-			say("%v", left)
-		}
-	}()
-	h, err := c.harness(ctx, b, prefix)
-	if ctx.Err() != nil {
-		return interrupted(ctx, "; what was made is removed")
-	}
+	session := conformance.NewSession(b, c.Coordinator)
+	harness, err := session.Harness(ctx)
 	if err != nil {
-		return err
+		_ = session.Cleanup() // would only repeat err
+		return conn.requestError(b, err)
 	}
-	usable = true
-	warnings := append(append([]string{}, b.Warnings...), b.Faults...)
-	for _, w := range warnings {
-		say("coordinator %s: %s", b.Redacted, w)
+	err = c.checkAll(ctx, b, harness)
+	if cleanupErr := session.Cleanup(); cleanupErr != nil {
+		say("coordinator %s: the test locks %s* could not be removed: %v",
+			b.Redacted, session.Prefix, backend.Scrub(cleanupErr, c.Coordinator))
+		if err == nil {
+			return exitCode(exitUnavailable)
+		}
 	}
-	outcome := checkJSON{Coordinator: b.Redacted, Kept: true, Warnings: warnings, GivesUp: b.Traits.GiveUp}
-	out := tabwriter.NewWriter(os.Stdout, 24, 8, 2, ' ', 0)
-	for _, law := range locktest.Guarantees {
-		r := locktest.CheckGuarantee(ctx, law, h)
+	return err
+}
+
+func (c *checkCmd) checkAll(ctx context.Context, b backend.Backend, h locktest.Harness) (err error) {
+	warnings := append(append([]string{}, b.Warnings...), b.Faults...) // never null in JSON
+	warnAbout(b, warnings)
+	out := checkJSON{
+		Coordinator: b.Redacted, Passed: true, Warnings: warnings, Tradeoffs: b.Traits.GiveUp,
+	}
+	for _, g := range locktest.Guarantees {
+		r := locktest.CheckGuarantee(ctx, g, h)
 		if ctx.Err() != nil {
-			return interrupted(ctx, "; what was made is removed")
+			return interrupted(ctx, "")
+		}
+		result := guaranteeJSON{
+			Name:          g.Name,
+			Text:          g.Text,
+			Passed:        r.Err == nil,
+			NotApplicable: r.NotApplicable,
+			Millis:        r.Took.Milliseconds(),
 		}
 		if r.Err != nil {
-			if err := c.answers(ctx, law.Name); err != nil {
-				return err
+			// An outage is not a violation, so make sure that the server is still there.
+			probe, err := connection{c.Coordinator}.open(ctx)
+			if err != nil {
+				return exitf(codeOf(err), "%v; it went away during %s, so check again", err, g.Name)
 			}
+			_ = probe.Close()
+			result.Error = backend.Scrub(r.Err, c.Coordinator).Error()
+			result.Advice = conformance.Advice(g.Name)
+			out.Passed = false
 		}
-		l := lawJSON{Law: law.Name, Text: law.Text, Kept: r.Err == nil, Absent: r.NotApplicable, Took: r.Took.Milliseconds()}
-		if r.Err != nil {
-			l.Error, l.Advice = backend.Scrub(r.Err, c.Coordinator).Error(), advice[law.Name]
-			outcome.Kept = false
-		}
-		outcome.Laws = append(outcome.Laws, l)
+		out.Guarantees = append(out.Guarantees, result)
 		if !c.JSON {
-			l.print(out)
+			result.print()
 		}
 	}
 	if c.JSON {
-		err = printJSON(outcome)
-	} else if outcome.Kept {
-		_, err = fmt.Printf("every law that applies holds at %s\nWith it you give up: %s.\n", b.Redacted, outcome.GivesUp)
+		err = printJSON(out)
+	} else if out.Passed {
+		_, err = fmt.Printf("All applicable guarantees hold at %s\nTradeoffs: %s.\n",
+			b.Redacted, out.Tradeoffs)
 	}
-	if err == nil && !outcome.Kept {
-		err = &exitError{1, fmt.Sprintf("coordinator %s does not keep every law; do not use it for locks as it is", b.Redacted)}
-	}
-	return err
-}
-
-// answers returns an error when the coordinator is away by now: then it has broken no law.
-func (c *checkCmd) answers(ctx context.Context, law string) error {
-	b, err := connection{Coordinator: c.Coordinator}.open(ctx)
-	if err == nil {
-		return b.Close()
-	}
-	var exit *exitError
-	if errors.As(err, &exit) {
-		return &exitError{exit.code, fmt.Sprintf("%s; it was there until %s was checked, so check again", exit.text, law)}
+	if err == nil && !out.Passed {
+		return fmt.Errorf("coordinator %s violates a guarantee; fix it before use", b.Redacted)
 	}
 	return err
 }
 
-func (l lawJSON) print(out *tabwriter.Writer) {
-	word := "holds"
+func (g guaranteeJSON) print() {
+	verdict := "holds"
 	switch {
-	case !l.Kept:
-		word = "FAILS"
-	case l.Absent:
-		word = "does not apply"
+	case !g.Passed:
+		verdict = "FAILS"
+	case g.NotApplicable:
+		verdict = "does not apply"
 	}
-	fmt.Fprintf(out, "%s\t%s\t%s\n", l.Law, word, rough(time.Duration(l.Took)*time.Millisecond))
-	if !l.Kept {
-		fmt.Fprintf(out, "    %s\n    Seen: %s\n    %s\n", l.Text, strings.ReplaceAll(l.Error, "\n", "; "), l.Advice)
+	fmt.Printf("%-24s%-24s%s\n", g.Name, verdict, rough(time.Duration(g.Millis)*time.Millisecond))
+	if !g.Passed {
+		observed := strings.ReplaceAll(g.Error, "\n", "; ")
+		fmt.Printf("    %s\n    Observed: %s\n    %s\n", g.Text, observed, g.Advice)
 	}
-	_ = out.Flush() // a closed stdout shows at the end
 }
-
-// harness tries on one lock what TTL the coordinator grants for a short one.
-func (c *checkCmd) harness(ctx context.Context, b backend.Backend, prefix string) (locktest.Harness, error) {
-	var clients sync.Map // by coordinator: what closes it
-	h := locktest.Harness{
-		Prefix: prefix, ExpiryDelay: b.Traits.Late, DoubleTTL: b.Traits.Twice, Leftovers: b.Traces.Kept,
-		New: func(ctx context.Context) (piton.Coordinator, error) {
-			own, err := backend.OpenCoordinator(ctx, c.Coordinator)
-			if err == nil {
-				clients.Store(own.Coordinator, own.Close)
-			}
-			return own.Coordinator, err
-		},
-		Close: func(c piton.Coordinator) error {
-			end, ok := clients.LoadAndDelete(c)
-			if !ok {
-				return nil
-			}
-			return end.(func() error)()
-		},
-		// What the coordinator knows of the check's own locks is all that it may forget.
-		Wipe: func(ctx context.Context) error { return b.Traces.Sweep(ctx, prefix) },
-	}
-	ctx, cancel := context.WithTimeout(ctx, backend.ReachTimeout)
-	defer cancel()
-	var err error
-	if h.TTL, err = b.ShortestTTL(ctx, prefix+"ttl", 300*time.Millisecond); err != nil {
-		return h, answerError(b, c.Coordinator, err)
-	}
-	return h, nil
-}
-
-// sweep removes what the check made, however it ended.
-func (c *checkCmd) sweep(b backend.Backend, prefix string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*backend.ReachTimeout)
-	defer cancel()
-	err := b.Traces.Sweep(ctx, prefix)
-	if err == nil {
-		err = b.Unmake(ctx)
-	}
-	if err != nil {
-		return &exitError{exitUnavailable, fmt.Sprintf("coordinator %s: what the check made could not be removed: %v; the names begin with %s", b.Redacted, backend.Scrub(err, c.Coordinator), prefix)}
-	}
-	return nil
-}
-
-// advice says for each law what to look for when it does not hold.
-var advice = map[string]string{
-	"IdempotentPerHolder":  shared + " A proxy that sends requests to different servers has the same effect: name the primary itself.",
-	"TokenGrows":           "The server forgot the counter of a lock, or two servers answer. On Redis set maxmemory-policy noeviction, let nothing else write keys that begin with piton:, and do not read from replicas; in a database leave the tables piton_locks and piton_floor alone, and connect to the primary.",
-	"FloorIsHonoured":      "The server changed a large number. Something between Piton and the server rewrites values, or the server is a look-alike whose scripts or types differ: use the real one, in a version that docs/choosing.md names.",
-	"RenewOnlyOwn":         shared,
-	"ReleaseOnlyOwn":       shared,
-	"NoSharedClock":        "The server ends leases too early or too late. Look for a clock that is being set or jumps (its virtual machine, NTP with step), for a server that is paused or overloaded, and for a network so slow that a request takes as long as the lease of the check.",
-	"OddNames":             "Names are folded or cut. In a database the columns of names were created with another collation or type: drop the tables piton_locks and piton_floor while nobody uses them, and let Piton create them.",
-	"OneHolder":            "Two held a lock at once: two servers answer, or the server forgets. Do not use it until that is found. " + shared,
-	"WakeUp":               "Notifications do not arrive. In PostgreSQL connect to the server itself, since a transaction pooler drops LISTEN; in etcd look for a proxy that ends long streams.",
-	"FirstComeFirstServed": "The queue of waiters does not work. On Redis the user needs the channels piton:* (ACL SETUSER name &piton:*), and a Cluster needs Redis 7 for sharded channels.",
-	"SealedBeforeUse":      "This law is kept by Piton itself; please report it.",
-	"TokenHeals":           "After the memory of the lock was removed the next token was not above what a storage had seen. Something restores old keys or rows: look for replication from an old copy, or a backup that runs over the server.",
-	"UnknownIsNotNo":       "An answer that was lost could not be asked for again. " + shared,
-	"LostBeforeExpired":    "A lease ended at the server before its holder could know. The server's clock runs fast or is set while it runs, or the server was paused: look at its time service.",
-	"LostIsFinal":          shared,
-	"ReleaseAfterWork":     shared,
-	"NothingLeft":          "Names that were used once leave something for ever. On Redis look for a module or proxy that drops expiries (PERSIST), on a database for triggers on Piton's tables.",
-}
-
-const shared = "Requests did not all reach the same state: two servers behind one address, a load balancer, reads from a replica, or other software that writes to Piton's keys or tables. Name the primary itself, and give Piton a prefix, schema or database of its own."

@@ -66,13 +66,13 @@ func checkOfSound(t *testing.T, url string) (end func()) {
 		if err := json.Unmarshal(out.Bytes(), &outcome); err != nil {
 			t.Fatalf("%s: %v", out.Bytes(), err)
 		}
-		for _, l := range outcome.Laws {
-			if !l.Kept {
-				t.Errorf("%s: %s", l.Law, l.Error)
+		for _, l := range outcome.Guarantees {
+			if !l.Passed {
+				t.Errorf("%s: %s", l.Name, l.Error)
 			}
 		}
-		if len(outcome.Laws) != len(locktest.Guarantees) || !outcome.Kept || outcome.GivesUp == "" {
-			t.Errorf("%d laws, kept %v, %q is given up", len(outcome.Laws), outcome.Kept, outcome.GivesUp)
+		if len(outcome.Guarantees) != len(locktest.Guarantees) || !outcome.Passed || outcome.Tradeoffs == "" {
+			t.Errorf("%d laws, kept %v, %q is given up", len(outcome.Guarantees), outcome.Passed, outcome.Tradeoffs)
 		}
 		nothingLeft(t, url)
 		// Laws ask for tokens near the end of all numbers; other locks don't feel it.
@@ -223,7 +223,7 @@ func TestAServerThatDiesDuringItsCheck(t *testing.T) {
 	if s := p.stdout.String(); strings.Contains(s, "FAILS") {
 		t.Errorf("stdout: %s", s)
 	}
-	if s := p.stderr.String(); !strings.Contains(s, "does not answer") || !strings.Contains(s, "; it was there until ") || !strings.Contains(s, "could not be removed") {
+	if s := p.stderr.String(); !strings.Contains(s, "does not answer") || !strings.Contains(s, "; it went away during ") || !strings.Contains(s, "could not be removed") {
 		t.Errorf("stderr: %q", s)
 	}
 }
@@ -250,18 +250,6 @@ func TestAnInterruptedCallIsNotAnOutage(t *testing.T) {
 	}
 }
 
-// Whatever law does not hold, there is a paragraph on what to change.
-func TestEveryLawHasAnAdvice(t *testing.T) {
-	for _, law := range locktest.Guarantees {
-		if len(advice[law.Name]) < 40 {
-			t.Errorf("%s: %q", law.Name, advice[law.Name])
-		}
-	}
-	if len(advice) != len(locktest.Guarantees) {
-		t.Errorf("%d paragraphs for %d laws", len(advice), len(locktest.Guarantees))
-	}
-}
-
 // A law that does not hold is named, with what to change; a setting that is
 // dangerous is named, too.
 func TestCheckOfAServerWithMistakes(t *testing.T) {
@@ -274,7 +262,7 @@ func TestCheckOfAServerWithMistakes(t *testing.T) {
 	if exit, ok := err.(*exec.ExitError); !ok || exit.ExitCode() != 1 {
 		t.Errorf("check: %v", err)
 	}
-	if s := stderr.String(); !strings.Contains(s, "maxmemory-policy is allkeys-lru") || !strings.Contains(s, "does not keep every law") || strings.Contains(s, "s3cret") {
+	if s := stderr.String(); !strings.Contains(s, "maxmemory-policy is allkeys-lru") || !strings.Contains(s, "violates a guarantee") || strings.Contains(s, "s3cret") {
 		t.Errorf("stderr: %q", s)
 	}
 	if s := string(out); strings.Count(s, "FAILS") != 1 || !strings.Contains(s, "NOPERM") || !strings.Contains(s, "ACL SETUSER name &piton:*") {

@@ -15,7 +15,7 @@ type completionCmd struct {
 }
 
 func (completionCmd) Help() string {
-	return `Examples:
+	return `Save the script where your shell looks for completions:
 
     piton completion bash > ~/.local/share/bash-completion/completions/piton
     piton completion zsh > "${fpath[1]}/_piton"
@@ -25,16 +25,16 @@ func (completionCmd) Help() string {
 //go:embed completion.tmpl
 var completionText string
 
-// The template gets the grammar as it is, so that a new flag completes by itself.
+// A completionCommand is the template's view of a subcommand in the grammar.
 type completionCommand struct {
 	Name, Help string
 	Flags      []completionFlag
-	Args       []string // choices of the first argument
+	Args       []string // choices for the first argument
 }
 
 type completionFlag struct {
 	Name, Help string
-	Takes      bool // a value follows
+	TakesValue bool
 }
 
 func (c *completionCmd) Run(parser *kong.Kong) error {
@@ -55,7 +55,8 @@ func completionCommands(parser *kong.Kong) []completionCommand {
 		c := completionCommand{Name: node.Name, Help: firstSentence(node.Help)}
 		for _, flag := range node.Flags {
 			if !flag.Hidden {
-				c.Flags = append(c.Flags, completionFlag{flag.Name, firstSentence(flag.Help), !flag.IsBool()})
+				help := firstSentence(flag.Help)
+				c.Flags = append(c.Flags, completionFlag{flag.Name, help, !flag.IsBool()})
 			}
 		}
 		for _, arg := range node.Positional {
@@ -84,6 +85,5 @@ func flagNames(flags []completionFlag) string {
 	return strings.Join(names, " ")
 }
 
-// shellQuote quotes for all three shells; none of the texts has a quote or a
-// backslash of its own, which a test makes sure of.
-func shellQuote(s string) string { return "'" + s + "'" }
+// shellQuote quotes s for bash, zsh and fish.
+func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

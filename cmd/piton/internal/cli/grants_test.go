@@ -24,7 +24,7 @@ func TestMissingGrantsAreNamed(t *testing.T) {
 	oneLineEach(t, []unusable{
 		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", poor}},
 		{code: exitUsage, want: []string{"permission denied for table piton_fences", "GRANT SELECT ON piton_fences, piton_refusals"}, args: []string{"guard", "status", "--storage", poor}},
-		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; name the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", poor}},
+		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; connect as the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", poor}},
 		{code: exitUnavailable, want: []string{"guard ", "are there, but this user may not use them; GRANT it SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", poor, "l", "--", "echo", "it ran"}},
 		{code: exitUnavailable, want: []string{"coordinator ", "are there, but this user may not use them; GRANT it SELECT, INSERT, UPDATE and DELETE on piton_locks"}, args: []string{"run", "--coordinator", poor, "l", "--", "echo", "it ran"}},
 		{code: exitUsage, want: []string{"piton: guard ", " takes no writes: ", "or a user whose sessions may write"}, args: []string{"run", "--guard", reader, "l", "--", "echo", "it ran"}},

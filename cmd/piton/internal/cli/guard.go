@@ -16,31 +16,32 @@ import (
 )
 
 type guardCmd struct {
-	Install   guardInstallCmd   `cmd:"" help:"Make the database refuse writes to a table that are not admitted."`
-	Mode      guardModeCmd      `cmd:"" help:"Switch between recording such writes and refusing them."`
-	Status    guardStatusCmd    `cmd:"" help:"Show which tables have a fence, and what it has let pass."`
+	Install   guardInstallCmd   `cmd:"" help:"Make the database reject unfenced writes to a table."`
+	Mode      guardModeCmd      `cmd:"" help:"Choose whether unfenced writes are recorded or rejected."`
+	Status    guardStatusCmd    `cmd:"" help:"List fenced tables and recorded unfenced writes."`
 	Ledger    guardLedgerCmd    `cmd:"" help:"Record seals and writes in the database, for piton verify."`
-	Uninstall guardUninstallCmd `cmd:"" help:"Take the fence of a table away."`
-	Column    guardColumnCmd    `cmd:"" help:"Give a table the columns by which its rows refuse old tokens."`
+	Uninstall guardUninstallCmd `cmd:"" help:"Remove the fence from a table."`
+	Column    guardColumnCmd    `cmd:"" help:"Add a fencing token column to a table."`
 }
 
-// storage is the flag that all of them share.
-type storage struct {
-	Storage string `env:"PITON_STORAGE" placeholder:"URL" required:"" help:"The database: postgres://USER:PASSWORD@HOST/DB, mysql://USER:PASSWORD@HOST/DB, sqlite:///path. A URL with a password is better given by the variable."`
+// storageFlag is the required --storage flag.
+type storageFlag struct {
+	Storage string `env:"PITON_STORAGE" placeholder:"URL" required:"" help:"Database: postgres://, mysql:// or sqlite://."`
 }
 
-func (s storage) fences(ctx context.Context, use func(db *sql.DB, fences *sqlfence.Fences) error) error {
-	return s.open(ctx, func(db *sql.DB, dialect sqlguard.Dialect) error {
+// withFences is like withDB but passes the database's schema fences.
+func (s storageFlag) withFences(ctx context.Context, use func(*sqlfence.Fences) error) error {
+	return s.withDB(ctx, func(db *sql.DB, dialect sqlguard.Dialect) error {
 		fences, err := sqlfence.New(db, dialect)
 		if err != nil {
 			return err
 		}
-		return use(db, fences)
+		return use(fences)
 	})
 }
 
-// open opens the database, runs use, and says in one line what went wrong.
-func (s storage) open(ctx context.Context, use func(db *sql.DB, dialect sqlguard.Dialect) error) error {
+// withDB opens the database, calls use, and assigns an exit code to its error.
+func (s storageFlag) withDB(ctx context.Context, use func(*sql.DB, sqlguard.Dialect) error) error {
 	if err := backend.Missing("storage", s.Storage); err != nil {
 		return openError(err)
 	}
@@ -58,15 +59,15 @@ func (s storage) open(ctx context.Context, use func(db *sql.DB, dialect sqlguard
 		return interrupted(ctx, "")
 	}
 	code := exitUsage
-	if backend.Interrupted(err) || sqlguard.ConflictOf(err) != sqlguard.NoConflict { // which end by themselves
-		code = exitUnavailable
+	if backend.Interrupted(err) || sqlguard.ConflictOf(err) != sqlguard.NoConflict {
+		code = exitUnavailable // worth retrying
 	}
-	return &exitError{code, fmt.Sprintf("storage %s: %v", backend.Redact(s.Storage), backend.Scrub(err, s.Storage))}
+	return exitf(code, "storage %s: %v", backend.Redact(s.Storage), backend.Scrub(err, s.Storage))
 }
 
-// ungranted says which privilege is missing when err is that one is: the libraries' advice
-// is for those who install fences.
-func ungranted(err error, advice string) error {
+// withGrantAdvice replaces the advice in a permission error. The library's own advice assumes
+// that the caller is installing a fence.
+func withGrantAdvice(err error, advice string) error {
 	if !sqlerr.Forbidden(err) {
 		return err
 	}
@@ -74,34 +75,26 @@ func ungranted(err error, advice string) error {
 }
 
 type guardInstallCmd struct {
-	storage
-	Table string        `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"The table: invoices, billing.invoices, '\"Odd name\"'."`
-	Lock  string        `env:"PITON_LOCK_EXPRESSION" placeholder:"SQL" required:"" help:"The name of a row's lock, as an SQL expression over the row or a constant: \"'account:' || account_id\", \"'invoices'\"."`
-	Mode  sqlfence.Mode `env:"PITON_MODE" default:"enforce" placeholder:"MODE" help:"enforce refuses what is not admitted, warn and observe let it pass and record it (warn: and warn the writer; not on SQLite)."`
+	storageFlag
+	Table string        `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"Table name in SQL syntax, like invoices or billing.invoices."`
+	Lock  string        `env:"PITON_LOCK_EXPRESSION" placeholder:"SQL" required:"" help:"SQL expression for the name of a row's lock. May be a constant."`
+	Mode  sqlfence.Mode `env:"PITON_MODE" default:"enforce" placeholder:"MODE" help:"enforce rejects unfenced writes, observe records them, warn also warns the client (not on SQLite). Default: ${default}."`
 	Print bool          `env:"PITON_PRINT" help:"Print the SQL instead of running it."`
 }
 
 func (guardInstallCmd) Help() string {
-	return `The database itself then refuses INSERT, UPDATE and DELETE on the table unless the transaction has been
-admitted with the current fence for that row's lock, whoever writes: an ORM, a forgotten program, psql.
-Writers use Guard.Tx of sqlguard or pgxguard, piton sql, or what piton admit prints.
+	return `Installs triggers that reject INSERT, UPDATE and DELETE from any client, unless the
+transaction was admitted under the row's lock. Run it as the owner of the table.
 
-Examples:
+    piton guard install --storage postgres://app@db/app --table invoices \
+        --lock "'account:' || account_id" --mode observe
 
-    piton guard install --storage postgres://app@db/app --table invoices --lock "'account:' || account_id" --mode observe
-    piton guard status --storage postgres://app@db/app       # who still writes without a fence?
-    piton guard mode --storage postgres://app@db/app --table invoices enforce
-    piton guard install --storage mysql://app@db/app --table invoices --lock "CONCAT('account:', account_id)" --print > fence.sql
-
-Run it as the owner of the table. What it cannot stop is the owner who takes it away, a superuser who
-disables triggers, and on MySQL and MariaDB TRUNCATE, DROP and the actions of foreign keys.
-
-Exit codes: 0 done; 64 the table, the expression or the URL is wrong, nothing has changed; 69 no answer, or a long
-transaction is using the table, nothing has changed: try again.`
+Exit codes: 0 success; 64 usage, or invalid table or expression;
+69 server unavailable, or table busy.`
 }
 
 func (c *guardInstallCmd) Run(ctx context.Context) error {
-	return c.fences(ctx, func(_ *sql.DB, fences *sqlfence.Fences) error {
+	return c.withFences(ctx, func(fences *sqlfence.Fences) error {
 		fence := sqlfence.Fence{Table: c.Table, Lock: c.Lock, Mode: c.Mode}
 		if !c.Print {
 			return fences.Install(ctx, fence)
@@ -115,40 +108,40 @@ func (c *guardInstallCmd) Run(ctx context.Context) error {
 }
 
 type guardModeCmd struct {
-	storage
-	Table string        `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"The table."`
+	storageFlag
+	Table string        `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"Table name."`
 	Mode  sqlfence.Mode `arg:"" help:"observe, warn or enforce."`
 }
 
 func (guardModeCmd) Help() string {
-	return `It holds for every statement that begins from then on; nothing is restarted.
+	return `The mode applies to new statements immediately.
 
     piton guard mode --storage postgres://app@db/app --table invoices enforce`
 }
 
 func (c *guardModeCmd) Run(ctx context.Context) error {
-	return c.fences(ctx, func(_ *sql.DB, fences *sqlfence.Fences) error {
-		return ungranted(fences.SetMode(ctx, c.Table, c.Mode), "name the owner of the fences")
+	return c.withFences(ctx, func(fences *sqlfence.Fences) error {
+		err := fences.SetMode(ctx, c.Table, c.Mode)
+		return withGrantAdvice(err, "connect as the owner of the fences")
 	})
 }
 
 type guardUninstallCmd struct {
-	storage
-	Table string `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"The table; also one that is gone."`
+	storageFlag
+	Table string `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"Table name. The table may have been dropped already."`
 }
 
 func (guardUninstallCmd) Help() string {
-	return `With the last fence go the records of what was let pass, and all else that piton guard install made. A
-ledger stays, with these records, until piton guard ledger off, and piton verify still judges it. The marks
-stay: they are what the locks' fences are compared with.
+	return `Removing the last fence also drops the objects that install created.
+High-water marks and the ledger are kept.
 
     piton guard uninstall --storage postgres://app@db/app --table invoices`
 }
 
 func (c *guardUninstallCmd) Run(ctx context.Context) error {
-	return c.fences(ctx, func(_ *sql.DB, fences *sqlfence.Fences) error {
+	return c.withFences(ctx, func(fences *sqlfence.Fences) error {
 		if err := fences.Uninstall(ctx, c.Table); err != nil {
-			return ungranted(err, "name the owner of the fences")
+			return withGrantAdvice(err, "connect as the owner of the fences")
 		}
 		all, err := fences.Status(ctx)
 		if err != nil || len(all) > 0 {
@@ -156,31 +149,29 @@ func (c *guardUninstallCmd) Run(ctx context.Context) error {
 		}
 		keep, err := fences.Ledger(ctx)
 		if keep > 0 {
-			say("no table has a fence any more, and the ledger sees no writes; piton verify still judges what it has, piton guard ledger off removes it")
+			say("no fences remain, so the ledger sees no writes; piton guard ledger off removes it")
 		}
 		return err
 	})
 }
 
 type guardStatusCmd struct {
-	storage
-	Table string `env:"PITON_TABLE" placeholder:"NAME" help:"Show the newest writes to this table that its fence has let pass."`
-	Limit int    `env:"PITON_LIMIT" default:"20" placeholder:"N" help:"With --table: at most so many; 0 means all that are kept."`
+	storageFlag
+	Table string `env:"PITON_TABLE" placeholder:"NAME" help:"List the latest unfenced writes to this table."`
+	Limit int    `env:"PITON_LIMIT" default:"20" placeholder:"N" help:"Maximum number of writes to list, or 0 for all. Default: ${default}."`
 	JSON  bool   `env:"PITON_JSON" help:"Print a JSON array."`
 }
 
 func (guardStatusCmd) Help() string {
-	return `Examples:
+	return `PASSED counts the recorded writes that enforce mode would have rejected.
 
-    piton guard status --storage postgres://app@db/app
-    piton guard status --storage postgres://app@db/app --table invoices --limit 5
+    piton guard status --storage postgres://app@db/app --table invoices
 
-PASSED counts the recorded writes that would have been refused; the newest 4096 of all tables are kept.
-
-Exit codes: 0 every fence is in place; 1 triggers of one are missing or disabled; 64, 69 as elsewhere.`
+Exit codes: 0 all fences intact; 1 triggers missing or disabled; 64 usage;
+69 server unavailable.`
 }
 
-const mayLook = "name a user who may read them, or GRANT SELECT ON piton_fences, piton_refusals to this one (MySQL: for each table)"
+const statusGrantAdvice = "GRANT SELECT ON piton_fences, piton_refusals to this user"
 
 type fenceJSON struct {
 	Table  string `json:"table"`
@@ -191,7 +182,7 @@ type fenceJSON struct {
 	Broken string `json:"missing,omitempty"`
 }
 
-type passedJSON struct {
+type unfencedWriteJSON struct {
 	Ago   int64  `json:"ms_ago"`
 	Table string `json:"table"`
 	Kind  string `json:"kind"`
@@ -203,30 +194,35 @@ type passedJSON struct {
 
 func (c *guardStatusCmd) Run(ctx context.Context) error {
 	if c.Limit < 0 {
-		return &exitError{exitUsage, fmt.Sprintf("--limit %d is negative; write 0 for all", c.Limit)}
+		return usagef("--limit %d is negative; use 0 for no limit", c.Limit)
 	}
-	return c.fences(ctx, func(_ *sql.DB, fences *sqlfence.Fences) error {
+	return c.withFences(ctx, func(fences *sqlfence.Fences) error {
 		if c.Table != "" {
-			return c.records(ctx, fences)
+			return c.printWrites(ctx, fences)
 		}
-		return c.status(ctx, fences)
+		return c.printFences(ctx, fences)
 	})
 }
 
-func (c *guardStatusCmd) status(ctx context.Context, fences *sqlfence.Fences) error {
+func (c *guardStatusCmd) printFences(ctx context.Context, fences *sqlfence.Fences) error {
 	all, err := fences.Status(ctx)
 	if err != nil {
-		return ungranted(err, mayLook)
+		return withGrantAdvice(err, statusGrantAdvice)
 	}
 	broken := []string{}
 	list, rows := make([]fenceJSON, len(all)), make([][]string, len(all))
 	for i, s := range all {
-		list[i] = fenceJSON{s.Fence.Table, s.Fence.Lock, string(s.Fence.Mode), s.Passed, s.Ago.Milliseconds(), s.Missing}
+		list[i] = fenceJSON{
+			Table: s.Fence.Table, Lock: s.Fence.Lock, Mode: string(s.Fence.Mode),
+			Passed: s.Passed, Ago: s.Ago.Milliseconds(), Broken: s.Missing,
+		}
 		last := "-"
 		if s.Passed > 0 {
 			last = rough(s.Ago) + " ago"
 		}
-		rows[i] = []string{plain(s.Fence.Table), string(s.Fence.Mode), strconv.Itoa(s.Passed), last, s.Fence.Lock}
+		rows[i] = []string{
+			plain(s.Fence.Table), string(s.Fence.Mode), strconv.Itoa(s.Passed), last, s.Fence.Lock,
+		}
 		if s.Missing != "" {
 			broken = append(broken, s.Fence.Table+": "+s.Missing)
 		}
@@ -240,19 +236,22 @@ func (c *guardStatusCmd) status(ctx context.Context, fences *sqlfence.Fences) er
 		err = printTable(os.Stdout, "TABLE | MODE | PASSED | LAST | LOCK", rows)
 	}
 	if err == nil && len(broken) > 0 {
-		err = &exitError{1, strings.Join(broken, "; ") + "; install it again"}
+		err = exitf(exitFailure, "%s; run piton guard install again", strings.Join(broken, "; "))
 	}
 	return err
 }
 
-func (c *guardStatusCmd) records(ctx context.Context, fences *sqlfence.Fences) error {
+func (c *guardStatusCmd) printWrites(ctx context.Context, fences *sqlfence.Fences) error {
 	all, err := fences.Records(ctx, c.Table, c.Limit)
 	if err != nil {
-		return ungranted(err, mayLook)
+		return withGrantAdvice(err, statusGrantAdvice)
 	}
-	list, rows := make([]passedJSON, len(all)), make([][]string, len(all))
+	list, rows := make([]unfencedWriteJSON, len(all)), make([][]string, len(all))
 	for i, r := range all {
-		list[i] = passedJSON{r.Ago.Milliseconds(), r.Table, r.Kind, r.Lock, int64(r.Token), r.Age.Milliseconds(), r.Who}
+		list[i] = unfencedWriteJSON{
+			Ago: r.Ago.Milliseconds(), Table: r.Table, Kind: r.Kind, Lock: r.Lock,
+			Token: int64(r.Token), Age: r.Age.Milliseconds(), Who: r.Who,
+		}
 		mark := "-"
 		if r.Token > 0 {
 			mark = fmt.Sprintf("%d, sealed %s before", r.Token, rough(r.Age))
@@ -263,7 +262,7 @@ func (c *guardStatusCmd) records(ctx context.Context, fences *sqlfence.Fences) e
 		return printJSON(list)
 	}
 	if len(rows) == 0 {
-		say("the fence of %s has let nothing pass", c.Table)
+		say("no unfenced writes to %s were recorded", c.Table)
 		return nil
 	}
 	return printTable(os.Stdout, "WHEN | KIND | LOCK | MARK | WHO", rows)

@@ -10,28 +10,20 @@ import (
 )
 
 type guardColumnCmd struct {
-	storage
-	Table  string `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"The table, as the database stores its name: accounts, billing.accounts."`
-	Holder bool   `env:"PITON_HOLDER_COLUMN" help:"Add last_fencing_holder, too, by which two holders with the same token are told apart."`
+	storageFlag
+	Table  string `env:"PITON_TABLE" placeholder:"NAME" required:"" help:"Table name, like accounts or billing.accounts."`
+	Holder bool   `env:"PITON_HOLDER_COLUMN" help:"Also add last_fencing_holder, to distinguish holders with equal tokens."`
 	Print  bool   `env:"PITON_PRINT" help:"Print the SQL instead of running it."`
 }
 
 func (guardColumnCmd) Help() string {
-	return `For tables whose rows carry the newest token that has written them: adds last_fencing_token (0 in all rows that
-are there), unless it is there already. No row is rewritten, and the table is locked for a moment; when it is in
-use by long transactions, the command gives up after 2 s.
+	return `Adds last_fencing_token if it is missing, without rewriting the table.
+Each write must then compare and set that column in one statement.
 
     piton guard column --storage postgres://app@db/app --table accounts
 
-A write then compares and records the token in one step:
-
-    UPDATE accounts SET balance = balance + 25, last_fencing_token = $PITON_TOKEN
-    WHERE id = 7 AND last_fencing_token <= $PITON_TOKEN
-
-No row changed means a newer holder, or that there is no such row. In Go sqlguard.Rows tells them apart.
-
-Exit codes: 0 done, or nothing to do; 64 the table or a column is not as it has to be, nothing has changed; 69 no
-answer, or the table is in use.`
+Exit codes: 0 success; 64 usage, or unsuitable table or column;
+69 server unavailable, or table busy.`
 }
 
 // Run adds the columns.
@@ -40,7 +32,7 @@ func (c *guardColumnCmd) Run(ctx context.Context) error {
 	if c.Holder {
 		columns.Holder = "last_fencing_holder"
 	}
-	return c.open(ctx, func(db *sql.DB, dialect sqlguard.Dialect) error {
+	return c.withDB(ctx, func(db *sql.DB, dialect sqlguard.Dialect) error {
 		if c.Print {
 			ddl, err := columns.DDL(dialect)
 			if err == nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -14,94 +15,93 @@ import (
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/cmd/piton/internal/httptimeout"
 	"github.com/pitonlock/piton/httpguard"
 )
 
 type httpCmd struct {
-	Fence         string        `env:"PITON_FENCE" placeholder:"FENCE" help:"The fence. Default: that of the piton run around this command."`
-	Header        []string      `short:"H" sep:"none" placeholder:"HEADER" help:"A header, as Content-Type: application/json. May be repeated."`
-	Authorization string        `env:"PITON_AUTHORIZATION" placeholder:"VALUE" help:"The header Authorization, as Bearer and a token. Better given by the variable, since others can read the command line."`
-	Data          *string       `short:"d" placeholder:"TEXT" help:"The body."`
-	File          *string       `short:"f" placeholder:"FILE" help:"Read the body from this file; - is the standard input."`
-	Timeout       time.Duration `env:"PITON_TIMEOUT" default:"30s" placeholder:"DURATION" help:"How long the service may be silent before and within its answer. Default ${default}."`
-	Method        string        `arg:"" help:"GET, PUT, POST, PATCH, DELETE or another one."`
-	URL           string        `arg:"" name:"url" help:"https://HOST/PATH."`
+	fenceFlag
+	Header        []string      `short:"H" sep:"none" placeholder:"HEADER" help:"Request header, as NAME: VALUE. Repeatable."`
+	Authorization string        `env:"PITON_AUTHORIZATION" placeholder:"VALUE" help:"Authorization header. Prefer the variable: other users can read the command line."`
+	Data          *string       `short:"d" placeholder:"TEXT" help:"Request body."`
+	File          *string       `short:"f" placeholder:"FILE" help:"Read the body from a file, or - for stdin."`
+	Timeout       time.Duration `env:"PITON_TIMEOUT" default:"30s" placeholder:"DUR" help:"Give up if the service is unresponsive this long. Default: ${default}."`
+	Method        string        `arg:"" help:"HTTP method, like GET or PUT."`
+	URL           string        `arg:"" name:"url" help:"Request URL."`
 }
 
 func (httpCmd) Help() string {
-	return `For scripts under piton run: a request that shows the fence, in the header Fencing-Token, to a service that
-refuses stale holders (package httpguard). The service has to be a --guard of the piton run, which seals it:
+	return `For scripts under "piton run --guard SERVICE". Sends the Fencing-Token header to a
+service that uses httpguard and prints the response body. Redirects are not followed.
 
-    piton run --guard https://billing.example/fence invoices/7 -- ./job.sh
+    piton http PUT https://billing.example/invoices/7 -d '{"paid":true}'
 
-and in job.sh:
-
-    piton http GET https://billing.example/invoices/7 > invoice.json
-    piton http PUT https://billing.example/invoices/7 -H 'Content-Type: application/json' -d '{"paid":true}'
-    make-invoice | piton http POST https://billing.example/invoices -f - || exit
-
-The body of the answer is printed, also that of an error of the service's own. Redirections are not followed.
-
-Exit codes: 0 an answer below 400; 1 an answer of the service's own of 400 or above, or that it is elsewhere;
-64 usage, and a fence that the service does not want; 69 no answer, nothing was carried out, send it again;
-74 unknown: it may have been carried out, look before you repeat it; 77 refused, another holder has followed;
-128+n signal n.`
+Exit codes: 0 success; 1 error status or redirect; 64 usage, wrong lock, or
+service not sealed; 69 not applied, safe to retry; 74 may have been applied, so
+check before retrying; 77 fence rejected; 128+n signal n.`
 }
 
-// Run sends the request and prints the answer.
+// Run sends the request and prints the response body.
 func (c *httpCmd) Run(ctx context.Context) error {
-	f, err := shownFence(c.Fence)
-	if err == nil {
-		err = checkTimeout(c.Timeout)
-	}
+	f, err := c.parseFence()
 	if err != nil {
 		return err
 	}
-	req, err := c.request(ctx)
+	if err := validateTimeout(c.Timeout); err != nil {
+		return err
+	}
+	req, err := c.newRequest(ctx)
 	if err != nil {
 		return err
 	}
 	req.Header.Set(httpguard.Header, f.String())
 	client := &http.Client{
-		Transport:     &httpguard.Transport{Base: impatient(c.Timeout)},
+		Transport:     &httpguard.Transport{Base: httptimeout.NewTransport(c.Timeout)},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return c.unanswered(ctx, err)
+		return c.transportError(ctx, err)
 	}
 	defer resp.Body.Close()
-	if err := c.refused(resp); err != nil {
+	if err := c.guardError(resp); err != nil {
 		return err
 	}
 	if _, err := io.Copy(os.Stdout, resp.Body); err != nil {
-		return &exitError{exitUnknown, fmt.Sprintf("%s: the answer, %s, was cut off: %v", c.what(), resp.Status, err)}
+		return c.exitf(exitUnknown, "the response (%s) was cut off: %v", resp.Status, err)
 	}
-	switch elsewhere := resp.Header.Get("Location"); {
+	switch location := resp.Header.Get("Location"); {
 	case resp.StatusCode >= 400:
-		return &exitError{1, fmt.Sprintf("%s: %s", c.what(), resp.Status)}
-	case resp.StatusCode >= 300 && elsewhere != "" && resp.StatusCode != http.StatusSeeOther:
-		return &exitError{1, fmt.Sprintf("%s: %s: write %s", c.what(), resp.Status, backend.Redact(elsewhere))}
+		return c.exitf(exitFailure, "%s", resp.Status)
+	case resp.StatusCode >= 300 && location != "" && resp.StatusCode != http.StatusSeeOther:
+		return c.exitf(exitFailure, "%s: use %s", resp.Status, backend.Redact(location))
 	}
 	return nil
 }
 
-func (c *httpCmd) what() string { return strings.ToUpper(c.Method) + " " + backend.Redact(c.URL) }
+// exitf prefixes the message with the request's method and URL.
+func (c *httpCmd) exitf(code int, format string, args ...any) error {
+	return exitf(code, "%s %s: %s",
+		strings.ToUpper(c.Method), backend.Redact(c.URL), fmt.Sprintf(format, args...))
+}
 
-// request reads everything that it needs before anything is sent.
-func (c *httpCmd) request(ctx context.Context) (*http.Request, error) {
-	usage := func(format string, args ...any) error { return &exitError{exitUsage, fmt.Sprintf(format, args...)} }
+// newRequest builds the request. It reads the whole body first, so a read error sends nothing.
+func (c *httpCmd) newRequest(ctx context.Context) (*http.Request, error) {
 	if first, err := url.Parse(c.Method); err == nil && first.Host != "" {
-		return nil, usage("the method comes first; write piton http %s %s", strings.ToUpper(backend.Redact(c.URL)), backend.Redact(c.Method))
+		return nil, usagef("the method comes first; use piton http %s %s",
+			strings.ToUpper(backend.Redact(c.URL)), backend.Redact(c.Method))
 	}
+	method := strings.ToUpper(c.Method)
 	u, err := url.Parse(c.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, usage("%s is no address of a service; write piton http %s https://HOST/PATH", backend.Redact(c.URL), strings.ToUpper(c.Method))
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
+		return nil, usagef("%s is not an HTTP URL; use piton http %s https://HOST/PATH",
+			backend.Redact(c.URL), method)
 	}
 	var body []byte
 	switch {
 	case c.Data != nil && c.File != nil:
-		return nil, usage("--data and --file contradict each other; write one of them")
+		return nil, usagef("--data and --file cannot be combined")
 	case c.Data != nil:
 		body = []byte(*c.Data)
 	case c.File != nil:
@@ -109,9 +109,9 @@ func (c *httpCmd) request(ctx context.Context) (*http.Request, error) {
 			return nil, err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, strings.ToUpper(c.Method), c.URL, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, c.URL, bytes.NewReader(body))
 	if err != nil {
-		return nil, usage("%q is no method of HTTP; write piton http GET %s", c.Method, backend.Redact(c.URL))
+		return nil, usagef("%q is not an HTTP method", c.Method)
 	}
 	if c.Authorization != "" {
 		req.Header.Set("Authorization", c.Authorization)
@@ -120,9 +120,9 @@ func (c *httpCmd) request(ctx context.Context) (*http.Request, error) {
 		name, value, ok := strings.Cut(header, ":")
 		switch name = http.CanonicalHeaderKey(strings.TrimSpace(name)); {
 		case !ok || name == "":
-			return nil, usage("the header %q has no colon; write 'NAME: VALUE'", header)
+			return nil, usagef("invalid header %q; use 'NAME: VALUE'", header)
 		case name == httpguard.Header:
-			return nil, usage("the header %s is piton's own; write --fence", name)
+			return nil, usagef("header %s is set by piton; use --fence", name)
 		case name == "Host":
 			req.Host = strings.TrimSpace(value)
 		default:
@@ -132,34 +132,32 @@ func (c *httpCmd) request(ctx context.Context) (*http.Request, error) {
 	return req, nil
 }
 
-// unanswered tells a request that was not sent from one whose answer is missing.
-func (c *httpCmd) unanswered(ctx context.Context, err error) error {
-	var inner *url.Error
-	if errors.As(err, &inner) {
-		err = inner.Err // without the address, which is said already
+// transportError distinguishes a request that was never sent from one that got no response.
+func (c *httpCmd) transportError(ctx context.Context, err error) error {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err // c.exitf adds the URL
+	}
+	sent := errors.Is(err, piton.ErrUnknown)
+	var caveat string
+	if sent {
+		caveat = "; the request may have been applied"
 	}
 	text := backend.Scrub(err, c.URL).Error()
-	unknown := errors.Is(err, piton.ErrUnknown)
-	if silent(err) {
-		text = fmt.Sprintf("no answer for %v", c.Timeout)
-		if unknown {
-			text += "; the request may have been carried out or not"
-		}
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		text = fmt.Sprintf("no response for %v%s", c.Timeout, caveat)
 	}
 	switch {
-	case ctx.Err() != nil && unknown:
-		return interrupted(ctx, "; the request may have been carried out or not")
 	case ctx.Err() != nil:
-		return interrupted(ctx, "")
-	case unknown:
-		return &exitError{exitUnknown, c.what() + ": " + text}
+		return interrupted(ctx, caveat)
+	case sent:
+		return c.exitf(exitUnknown, "%s", text)
 	}
-	return &exitError{exitUnavailable, fmt.Sprintf("%s: nothing was sent: %s", c.what(), text)}
+	return c.exitf(exitUnavailable, "nothing was sent: %s", text)
 }
 
-// refused is what the service says about the fence, or about the request as a whole; nil
-// for answers of its own.
-func (c *httpCmd) refused(resp *http.Response) error {
+// guardError assigns an exit code to an error response from the service's guard. It returns nil
+// if the response came from the application.
+func (c *httpCmd) guardError(resp *http.Response) error {
 	err := httpguard.CheckResponse(resp)
 	var stale *piton.StaleError
 	var problem *httpguard.Problem
@@ -167,15 +165,16 @@ func (c *httpCmd) refused(resp *http.Response) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &stale):
-		return &exitError{exitRefused, fmt.Sprintf("%s: %v; nothing was carried out", c.what(), stale)}
+		return c.exitf(exitRefused, "%v; nothing was applied", stale)
 	case errors.Is(err, piton.ErrNotSealed):
-		return &exitError{exitUsage, c.what() + ": the service has not recorded this fence; either the address of its seal is no --guard of the piton run, or its storage has lost its newest commits: start the job again"}
+		return c.exitf(exitUsage, "the service has not recorded the fence; pass its seal URL "+
+			"to piton run as --guard, or restart the job if it lost recent commits")
 	case errors.Is(err, piton.ErrUnknown):
-		return &exitError{exitUnknown, c.what() + ": " + err.Error()}
+		return c.exitf(exitUnknown, "%v", err)
 	case errors.As(err, &problem) && problem.Type != httpguard.TypeRolledBack:
-		return &exitError{exitUsage, c.what() + ": " + err.Error()}
-	case resp.StatusCode < 500: // which would be so again
-		return &exitError{1, c.what() + ": " + err.Error()}
+		return c.exitf(exitUsage, "%v", err)
+	case resp.StatusCode < 500: // a retry would fail again
+		return c.exitf(exitFailure, "%v", err)
 	}
-	return &exitError{exitUnavailable, c.what() + ": " + err.Error()}
+	return c.exitf(exitUnavailable, "%v", err)
 }

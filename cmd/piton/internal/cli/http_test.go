@@ -114,12 +114,12 @@ func TestHTTPExitCodes(t *testing.T) {
 		stderr string
 	}{
 		"http GET $URL/invoices/7":         {1, "no such invoice\n", "GET URL/invoices/7: 404 Not Found"},
-		"http PUT $URL/old/7 -d x":         {1, "", "PUT URL/old/7: 301 Moved Permanently: write /invoices/7"},
+		"http PUT $URL/old/7 -d x":         {1, "", "PUT URL/old/7: 301 Moved Permanently: use /invoices/7"},
 		"http PUT $URL/invoices/8 -d x":    {64, "", `PUT URL/invoices/8: httpguard: 403 The fence is for another lock: The fence is for lock "invoices/7"; want "invoices/8".`},
 		"http PUT $URL/lost -d x":          {74, "", "PUT URL/lost: httpguard: the request may or may not have been applied: EOF"},
 		"http GET http://127.0.0.1:1/x":    {69, "", "GET http://127.0.0.1:1/x: nothing was sent: dial tcp 127.0.0.1:1: connect: connection refused"},
-		"sql -c 'SELECT 1'":                {64, "", "there is no database"},
-		"http DELETE http://u:s3cret@[::1": {64, "", "is no address of a service"},
+		"sql -c 'SELECT 1'":                {64, "", "no database"},
+		"http DELETE http://u:s3cret@[::1": {64, "", "is not an HTTP URL"},
 	} {
 		p := s.job(t, `exec "$PITON" `+script)
 		p.exits(want.code)
@@ -149,7 +149,7 @@ func TestHTTPOfAStaleHolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.exits(exitRefused)
-	if got := p.stderr.String(); !strings.Contains(got, `fence of "invoices/7" is stale: token 1, but the storage has recorded 1125899906842624; nothing was carried out`) || strings.Count(got, "\n") != 1 {
+	if got := p.stderr.String(); !strings.Contains(got, `fence of "invoices/7" is stale: token 1, but the storage has recorded 1125899906842624; nothing was applied`) || strings.Count(got, "\n") != 1 {
 		t.Errorf("stderr %q", got)
 	}
 	var text string

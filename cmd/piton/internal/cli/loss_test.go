@@ -158,7 +158,7 @@ func brokenUnseen(t *testing.T, env ...string) {
 		}
 		holder.exits(exitLost)
 		want := "with token " + token + " of holder"
-		if s := holder.stderr.String(); !strings.Contains(s, want) || !strings.Contains(s, "is lost: no longer at the coordinator") || !strings.Contains(s, "; the command had ended by itself\n") {
+		if s := holder.stderr.String(); !strings.Contains(s, want) || !strings.Contains(s, "is lost: no longer at the coordinator") || !strings.Contains(s, "; the command had already exited\n") {
 			t.Errorf("stopping %v: stderr %q", stopping, s)
 		}
 	}

@@ -22,11 +22,12 @@ import (
 // The test binary is also the program: as piton in the scripts, as its watcher,
 // and wherever a test starts it with PITON_TEST_MAIN.
 func TestMain(m *testing.M) {
-	if watching() || proving() {
+	runWatcherIfRequested()
+	if proving() {
 		return
 	}
 	if os.Getenv("PITON_TEST_MAIN") != "" {
-		Main()
+		Main("")
 	}
 	if filepath.Base(os.Args[0]) != "piton" {
 		// Under nohup programs inherit that HUP is ignored, which piton respects;
@@ -37,7 +38,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	testscript.Main(servers{m}, map[string]func(){"piton": Main})
+	testscript.Main(servers{m}, map[string]func(){"piton": func() { Main("") }})
 }
 
 // servers runs the tests and then stops the servers that they shared.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,54 +15,19 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Rules of output.
+// Output conventions:
 //
-//   - stdout of `piton run` belongs to the command: piton itself never writes there.
-//     The other subcommands print their answer there, and nothing else.
-//   - Everything else goes to stderr, one line each, starting with "piton: ".
-//   - A line says what happened, to which lock, and what to do; no stack, no second line.
-//   - --json is one value and a newline: keys in snake_case, durations as _ms.
-//   - Passwords appear nowhere: URLs are printed redacted, foreign errors scrubbed.
-//   - No colours, no progress, nothing that depends on the terminal.
-//   - Names with spaces, quotes or control characters are printed quoted, in Go's way.
+//   - Results go to stdout. Under "piton run", stdout belongs to the command.
+//   - Diagnostics go to stderr, one line each: what happened and what to do.
+//   - --json prints one value, with snake_case keys and durations in milliseconds.
+//   - Passwords are never printed: URLs are redacted and driver errors are scrubbed.
 
-// Exit codes, documented in docs/operating.md and `piton run --help`.
-const (
-	exitUsage       = 64 // wrong flags, URLs or values
-	exitUnavailable = 69 // coordinator or guarded storage does not answer
-	exitUnknown     = 74 // it may have been carried out or not
-	exitHeld        = 75 // another holder has the lock
-	exitLost        = 76 // the lease was lost and the command was stopped
-	exitRefused     = 77 // a guarded storage refused the fence
-	exitNotRunnable = 126
-	exitNotFound    = 127
-	exitSignal      = 128 // plus the signal's number
-)
+// oneLine joins the lines of a driver error and drops repeated prefixes.
+var oneLine = strings.NewReplacer(":\n", ": ", "\n", "; ", ": piton: ", ": ")
 
-// exitError ends piton with a code and, unless text is empty, one line.
-type exitError struct {
-	code int
-	text string
-}
-
-func (e *exitError) Error() string { return e.text }
-
-// fail prints err as the rules say and returns the exit code.
-func fail(err error) int {
-	var exit *exitError
-	if !errors.As(err, &exit) {
-		exit = &exitError{1, err.Error()}
-	}
-	if exit.text != "" {
-		say("%s", exit.text)
-	}
-	return exit.code
-}
-
-// say prints one line on stderr.
+// say prints a one-line diagnostic to stderr.
 func say(format string, args ...any) {
-	text := strings.TrimPrefix(fmt.Sprintf(format, args...), "piton: ")
-	text = strings.NewReplacer(":\n", ": ", "\n", "; ", ": piton: ", ": ").Replace(text) // drivers write several lines
+	text := oneLine.Replace(strings.TrimPrefix(fmt.Sprintf(format, args...), "piton: "))
 	fmt.Fprintln(os.Stderr, "piton: "+strings.Join(strings.Fields(text), " "))
 }
 
@@ -73,7 +37,7 @@ func printJSON(v any) error {
 	return e.Encode(v)
 }
 
-// printTable prints rows under a header, aligned.
+// printTable prints aligned columns. The titles in header are separated by " | ".
 func printTable(out io.Writer, header string, rows [][]string) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, strings.ReplaceAll(header, " | ", "\t"))
@@ -83,21 +47,21 @@ func printTable(out io.Writer, header string, rows [][]string) error {
 	return w.Flush()
 }
 
-// plain quotes s when it could be misread in a table.
+// plain quotes s if it would be ambiguous in a table, and returns "-" if it is empty.
 func plain(s string) string {
 	if s == "" {
 		return "-"
 	}
-	odd := func(r rune) bool {
+	needsQuotes := func(r rune) bool {
 		return !unicode.IsGraphic(r) || unicode.IsSpace(r) || r == '"' || r == utf8.RuneError
 	}
-	if strings.ContainsFunc(s, odd) || s == "-" {
+	if strings.ContainsFunc(s, needsQuotes) || s == "-" {
 		return strconv.Quote(s)
 	}
 	return s
 }
 
-// rough is a duration for people.
+// rough rounds d for display.
 func rough(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -108,8 +72,8 @@ func rough(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// holder describes who has a lock, for a sentence.
-func holder(owner string, token piton.Token, remaining time.Duration) string {
+// describeHolder completes the phrase "the lock is held", leaving out unknown values.
+func describeHolder(owner string, token piton.Token, remaining time.Duration) string {
 	s := "by an unnamed holder"
 	if owner != "" {
 		s = "by " + strconv.Quote(owner)
@@ -118,13 +82,13 @@ func holder(owner string, token piton.Token, remaining time.Duration) string {
 		s += fmt.Sprintf(" with token %d", token)
 	}
 	if remaining > 0 {
-		s += fmt.Sprintf(", for %s more unless it renews", rough(remaining))
+		s += fmt.Sprintf(", expires in %s unless renewed", rough(remaining))
 	}
 	return s
 }
 
-// lastHeard is the age of the holder's last heartbeat, for a sentence, where it is known.
-func lastHeard(h piton.Held) string {
+// describeHeartbeat returns a note on the holder's last heartbeat, or "" if it is unknown.
+func describeHeartbeat(h piton.Held) string {
 	if h.HeartbeatAge <= 0 {
 		return ""
 	}

@@ -2,121 +2,89 @@ package cli
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/pitonlock/piton/cmd/piton/internal/backend"
 )
 
-// urlFlags take URLs, which may hold passwords.
+// urlFlags maps each flag that takes a URL to its environment variable.
 var urlFlags = map[string]string{
 	"--coordinator": "PITON_COORDINATOR",
 	"--guard":       "PITON_GUARD",
 	"--storage":     "PITON_STORAGE",
 }
 
-// movedVar names the variables that hideURLs has set, for the process it becomes.
-const movedVar = "PITON_MOVED"
+// movedVars lists the variables whose values hidePasswords took from the command line.
+var movedVars []string
 
-var moved = map[string]bool{}
+// hidePasswords moves URLs with passwords from the command line, which every user of the machine
+// can read, to the environment. It does so by re-executing the process, and returns if there is
+// nothing to move or the exec fails.
+func hidePasswords() {
+	const listVar = "PITON_MOVED" // carries movedVars across the exec
+	movedVars = strings.Fields(os.Getenv(listVar))
+	_ = os.Unsetenv(listVar)
 
-func movedHere(name string) bool { return moved[name] }
-
-// hideURLs takes URLs with passwords off the command line, where every user of
-// the machine reads them, and puts them into the environment, which only the same
-// user can read: the process executes itself again. Where that fails it goes on.
-func hideURLs() {
-	for _, name := range strings.Fields(os.Getenv(movedVar)) {
-		moved[name] = true
-	}
-	_ = os.Unsetenv(movedVar)
-	args, env := moveURLs(os.Args)
-	if len(env) == 0 {
+	args, vars := moveURLs(os.Args)
+	if len(vars) == 0 {
 		return
 	}
-	exe, err := os.Executable()
+	self, err := os.Executable()
 	if err != nil {
 		return
 	}
-	names := make([]string, 0, len(env))
-	full := os.Environ()
-	for name, value := range env {
+	var names []string
+	env := os.Environ()
+	for name, value := range vars {
 		names = append(names, name)
-		full = append(without(full, name), name+"="+value)
+		env = append(withoutVar(env, name), name+"="+value)
 	}
-	full = append(full, movedVar+"="+strings.Join(names, " "))
-	_ = syscall.Exec(exe, args, full)
+	_ = syscall.Exec(self, args, append(env, listVar+"="+strings.Join(names, " ")))
 }
 
-// moveURLs returns args without the URL flags of which one has a password, and
-// their values by variable. What comes after -- is the command's.
-func moveURLs(args []string) (rest []string, env map[string]string) {
-	own, _ := splitCommand(args[1:])
-	if emptyURL(own) != "" { // to be refused, not to vanish among the others
+// moveURLs removes URL flags that contain a password from args and returns the equivalent
+// variables. All values of a repeated flag move together, since a flag overrides its variable.
+func moveURLs(args []string) (rest []string, vars map[string]string) {
+	own, _ := splitTrailing(args[1:])
+	if emptyURLFlag(own) != "" { // leave it for parse to reject
 		return args, nil
 	}
-	own = args[:1+len(own)]
-	values := map[string][]string{}
-	secret := map[string]bool{}
-	position := map[int]string{} // words that belong to a URL flag
-	for i := 0; i < len(own); i++ {
-		flag, value, joined := strings.Cut(own[i], "=")
-		name, ok := urlFlags[flag]
-		if !ok || !joined && i+1 == len(own) {
+	end := 1 + len(own)
+	urls := map[string][]string{} // by variable
+	varAt := map[int]string{}     // by index in args
+	for i := 1; i < end; i++ {
+		flag, url, hasValue := strings.Cut(args[i], "=")
+		name := urlFlags[flag]
+		if name == "" || !hasValue && i+1 == end {
 			continue
 		}
-		position[i] = name
-		if !joined {
+		varAt[i] = name
+		if !hasValue {
 			i++
-			value = own[i]
-			position[i] = name
+			url, varAt[i] = args[i], name
 		}
-		values[name] = append(values[name], value)
-		secret[name] = secret[name] || backend.HasPassword(value)
+		urls[name] = append(urls[name], url)
 	}
-	env = map[string]string{}
+	vars = map[string]string{}
 	for i, arg := range args {
-		name, ok := position[i]
-		if !ok || !secret[name] {
+		name := varAt[i]
+		switch values := urls[name]; {
+		case !slices.ContainsFunc(values, backend.HasPassword):
 			rest = append(rest, arg)
-			continue
-		}
-		env[name] = strings.Join(values[name], " ")
-		if name != "PITON_GUARD" { // the last one counts
-			env[name] = values[name][len(values[name])-1]
+		case name == "PITON_GUARD":
+			vars[name] = strings.Join(values, " ")
+		default:
+			vars[name] = values[len(values)-1] // the last one wins
 		}
 	}
-	return rest, env
+	return rest, vars
 }
 
-// emptyURL returns the first of the URLs in args that is written and empty, by its flag,
-// as by a script whose variable is not set. It is no wish for the default: locks of
-// this machine alone, or no guard.
-func emptyURL(args []string) (flag string) {
-	for i, arg := range args {
-		if arg == "--" {
-			break
-		}
-		if arg == "" && args[0] == "check" {
-			return "the URL"
-		}
-		flag, value, joined := strings.Cut(arg, "=")
-		if !joined && i+1 < len(args) {
-			value, joined = args[i+1], true
-		}
-		if _, ok := urlFlags[flag]; ok && joined && value == "" {
-			return flag
-		}
-	}
-	return ""
-}
-
-func without(env []string, name string) []string {
-	kept := env[:0:0]
-	for _, kv := range env {
-		if !strings.HasPrefix(kv, name+"=") {
-			kept = append(kept, kv)
-		}
-	}
-	return kept
+// withoutVar deletes a variable from env in place.
+func withoutVar(env []string, name string) []string {
+	return slices.DeleteFunc(env, func(entry string) bool {
+		return strings.HasPrefix(entry, name+"=")
+	})
 }

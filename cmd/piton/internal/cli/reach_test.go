@@ -195,7 +195,7 @@ func TestConsulThatCannotBeUsed(t *testing.T) {
 		refusedAt(c.URL()+"?datacenter=nowhere", "correct the datacenter in the URL"),
 		refusedAt("consul://:s3cret@"+c.Addr(), "refuses: ", "; it does not know this ACL token"),
 		refusedAt("consul://:"+poor+"@"+c.Addr(), `; the ACL token needs key_prefix "piton/" write, session_prefix "" write and, for the first lock, node "piton-locks" write`),
-		{url: c.URL(), code: exitUsage, want: []string{"--ttl 3s is outside of what the coordinator takes", "session_ttl_min", "; write a longer --ttl"}, args: []string{"run", "--ttl", "3s", "a lock", "--", "echo", "it ran"}},
+		{url: c.URL(), code: exitUsage, want: []string{"--ttl 3s is not supported by the coordinator", "session_ttl_min", "; write a longer --ttl"}, args: []string{"run", "--ttl", "3s", "a lock", "--", "echo", "it ran"}},
 	})
 	if left := send(t, http.MethodGet, "http://"+c.Addr()+"/v1/session/list", "", manager); left != "[]" {
 		t.Errorf("left: %s", left)

@@ -197,7 +197,7 @@ func TestTermStopsRenewal(t *testing.T) {
 		t.Errorf("killed %v after TERM; want the rest of the lease, two thirds of %v or more", took, ttl)
 	}
 	p.exits(137)
-	if s := p.stderr.String(); s != "piton: the command had not ended when the lease of lock \"l\" was about to end; it was killed\n" {
+	if s := p.stderr.String(); s != "piton: killed the command: it did not exit before the lease on \"l\" ran out\n" {
 		t.Errorf("stderr %q", s)
 	}
 	start(t, env, "run", "--no-wait", "l", "--", "true").exits(0)

@@ -90,7 +90,7 @@ func locksOnServer(t *testing.T, url string) {
 	}
 	piton(75, `held by "me" with token `+token, "run", "--no-wait", "night shift/7", "--", "true")
 	piton(0, "me", "show", "night shift/7")
-	left := ", for "
+	left := ", expires in "
 	if strings.HasPrefix(url, "consul") { // a TTL is a lower bound there
 		piton(0, "up to 6s", "show", "night shift/7")
 		left = "; nothing was broken"
@@ -104,7 +104,7 @@ func locksOnServer(t *testing.T, url string) {
 	piton(75, "nothing was broken", "break", "--token", "9007199254740991", "night shift/7")
 	piton(64, `is held by "me" with token `+token+left, "break", "night shift/7")
 	piton(0, "is broken", "break", "--token", token, "night shift/7")
-	piton(0, "is free already", "break", "--token", token, "night shift/7")
+	piton(0, "is already free", "break", "--token", token, "night shift/7")
 	attempts, err := os.ReadFile(log)
 	if err != nil {
 		t.Fatal(err)
@@ -115,8 +115,8 @@ func locksOnServer(t *testing.T, url string) {
 		if err := json.Unmarshal([]byte(line), &entry); err != nil || entry.Lock != "night shift/7" || entry.User == "" || entry.Time.IsZero() {
 			t.Errorf("%v in the log: %s", err, line)
 		}
-		outcomes = append(outcomes, entry.Outcome)
-		if entry.Present != nil && entry.Present.Owner == "me" {
+		outcomes = append(outcomes, string(entry.Outcome))
+		if entry.Holder != nil && entry.Holder.Owner == "me" {
 			outcomes = append(outcomes, "me")
 		}
 	}

@@ -58,7 +58,7 @@ func TestSQLOfASilentServer(t *testing.T) {
 			})
 			near := j.url
 			j.url = address.ReplaceAllString(url, proxy.Addr())
-			j.sql(exitUnavailable, "the server has stopped answering for 3s; nothing was written", "--timeout", "3s", "-c", "UPDATE a SET v = 2")
+			j.sql(exitUnavailable, "the server has not responded for 3s; nothing was written", "--timeout", "3s", "-c", "UPDATE a SET v = 2")
 			proxy.Close()
 			j.url = near
 			j.sql(0, "1\n", "-c", "SELECT v FROM a")
@@ -81,8 +81,8 @@ func TestHTTPOfASilentService(t *testing.T) {
 	}))
 	defer half.Close()
 	for url, want := range map[string]string{
-		"http://" + silent.Addr().String() + "/x": ": no answer for 2s; the request may have been carried out or not\n",
-		half.URL + "/x": ": the answer, 200 OK, was cut off: ",
+		"http://" + silent.Addr().String() + "/x": ": no response for 2s; the request may have been applied\n",
+		half.URL + "/x": ": the response (200 OK) was cut off: ",
 	} {
 		p := start(t, []string{`PITON_FENCE=7;lock="a";holder="h"`, "PITON_TIMEOUT=2s"}, "http", "PUT", url, "-d", "x")
 		p.exits(exitUnknown)

@@ -102,7 +102,7 @@ func TestSQLOnServers(t *testing.T) {
 			j.fence = next
 			j.sql(0, "1.50\n", "-c", "SELECT balance FROM accounts WHERE id = 7")
 			j.fence.Lock = "another"
-			j.sql(64, `has not recorded the fence of "another" with token 6; either it is no --guard of the piton run, or it has lost its newest commits`, "-c", "UPDATE accounts SET balance = 0")
+			j.sql(64, `has not recorded the fence of "another" with token 6; pass it to piton run as --guard, or restart the job if it lost recent commits`, "-c", "UPDATE accounts SET balance = 0")
 		})
 	}
 }
@@ -115,7 +115,7 @@ func TestSQLIsAdmittedAgainAfterACommit(t *testing.T) {
 	j := newJob(t, servertest.SharedMariaDB(t).NewDatabase(t).URL())
 	j.sql(0, "", "-c", "CREATE TABLE a (v int); INSERT INTO a VALUES (1); CREATE TABLE scratch (v int); INSERT INTO a VALUES (1)")
 	j.sql(0, "", "-c", "CREATE PROCEDURE overtake() BEGIN COMMIT; UPDATE piton_marks SET token = 6, holder = 'next'; COMMIT; END")
-	j.sql(77, "recorded 6; nothing was written, but for what statement 2 (-c line 1) may have committed",
+	j.sql(77, "recorded 6; nothing was written, except what statement 2 (-c line 1) may have committed",
 		"-c", "UPDATE a SET v = 2; CALL overtake(); UPDATE a SET v = 3; TRUNCATE scratch")
 	j.fence = piton.Fence{Lock: "l", Token: 6, Holder: "next"}
 	j.sql(0, "2\n2\n", "-c", "SELECT v FROM a")
@@ -165,7 +165,7 @@ func TestGuardsAreHandedOn(t *testing.T) {
 	env := []string{state(t), "PITON=" + os.Args[0]}
 	p := start(t, env, append([]string{"run", "--guard", url}, script...)...)
 	p.exits(exitUsage)
-	if out := p.stdout.String() + p.stderr.String(); !strings.HasPrefix(out, "0\n") || !strings.Contains(out, "one with a password in the variable PITON_GUARD") {
+	if out := p.stdout.String() + p.stderr.String(); !strings.HasPrefix(out, "0\n") || !strings.Contains(out, "set PITON_GUARD instead if the URL has a password") {
 		t.Errorf("on the command line: %q", out)
 	}
 	p = start(t, append(env, "PITON_GUARD="+url), append([]string{"run"}, script...)...)

@@ -51,5 +51,5 @@ func verifyOnServer(t *testing.T, dialect, lock string, db *servertest.Database)
 	piton(0, "the ledger sees no writes", "guard", "uninstall", "--table", "invoices")
 	piton(1, "seals: 1, writes: 1, ", "verify")
 	piton(0, "", "guard", "ledger", "off")
-	piton(64, "keeps no ledger", "verify")
+	piton(64, "has no ledger", "verify")
 }

@@ -1,32 +1,5 @@
-//go:build linux
+//go:build unix
 
-// Package group runs one command so that nothing of it outlives a deadline.
-//
-// Between piton and the command stands a watcher, a second process of the same
-// program:
-//
-//	piton --- orders, deadline ---> watcher (own group) ---> command (own group)
-//	      <--- what came of it ---
-//
-// The watcher is the parent of the command and a child subreaper, so every
-// descendant, also one that called setsid or whose parent has died, stays below
-// it. It keeps the deadline by itself:
-//
-//   - piton tells it after each renewal how long the lease is trusted. When no
-//     such word comes (coordinator cut off, piton stopped or starved), it sends
-//     TERM a grace time before the trusted end and KILL just before that end.
-//   - piton dies, by KILL too: the order pipe ends, and it sends KILL at once.
-//   - the command ends: what it left behind gets TERM, then KILL.
-//   - the watcher itself is killed: the kernel sends KILL to the command
-//     (parent-death signal) and gives the rest to piton, which kills it.
-//   - the watcher is stopped: piton kills by itself just before the trusted end.
-//
-// All is over when the watcher has no child left: a subreaper without children
-// has no descendants. The deadline is CLOCK_BOOTTIME, which goes on while the
-// machine is suspended.
-//
-// What escapes: work that the command asked another service to do (systemd-run,
-// docker, at, ssh), and processes of another user that piton may not signal.
 package group
 
 import (
@@ -35,170 +8,207 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// WatchArg is the hidden first argument that makes the program a watcher.
+// WatchArg is the first argument of a watcher process. A program that uses this package must call
+// [Watch] when it is started with that argument.
 const WatchArg = "__watch"
 
-// watchName is what process lists show for the watcher. It does not contain
-// "piton", so that `pkill -9 piton` leaves somebody to clean up.
-const watchName = "lock-watch"
+const (
+	// watcherName appears in process lists. It omits "piton" so that the watcher survives
+	// "pkill -9 piton" and can clean up.
+	watcherName = "lock-watch"
+	// pollInterval is the delay between checks on dying processes. SIGKILL is repeated at this
+	// interval because a process can fork while its relatives are being killed.
+	pollInterval = 3 * time.Millisecond
+	// reapTimeout limits the caller's wait for killed processes to disappear.
+	reapTimeout = 5 * time.Second
+)
 
-// Command says what to run.
+// Command describes what to run. The command inherits the caller's standard streams.
 type Command struct {
-	Path     string        // file to execute, as [LookPath] returned it
-	Args     []string      // argv, including the command's own name
+	Path     string        // executable, as returned by [LookPath]
+	Args     []string      // arguments, including the command name
 	Env      []string      // complete environment
-	Grace    time.Duration // between TERM and KILL
-	Margin   time.Duration // KILL is sent this long before the trusted end
-	Until    time.Time     // trusted end at the start; moved by [Group.Trust]
-	Terminal bool          // make the command's group the terminal's foreground group
+	Deadline time.Time     // initial deadline; see [Group.SetDeadline]
+	Grace    time.Duration // time between SIGTERM and SIGKILL
+	Margin   time.Duration // SIGKILL is sent at least this long before the deadline
 }
 
-// Result says how the command ended.
+// Result describes how a command ended.
 type Result struct {
-	Status    syscall.WaitStatus // of the command itself; meaningless when another field has an error
-	Overdue   bool               // it was ended because its trusted time ran out
-	Unstarted error              // why it could not be executed, nil if it was: wraps the [syscall.Errno]
-	Err       error              // its end could not be observed
+	Status   syscall.WaitStatus // valid only if StartErr and Err are nil
+	Overdue  bool               // the command was stopped because of the deadline
+	StartErr error              // the [syscall.Errno] of a failed exec
+	Err      error              // the watcher died, or processes survived SIGKILL
 }
 
-// Group is a running command with all its descendants. Its methods are safe for
-// concurrent use.
+// A Group is a running command and its subprocesses. It is safe for concurrent use.
 type Group struct {
-	margin  time.Duration
-	watcher int // pid
+	margin   time.Duration
+	watcher  int // pid
+	requests *os.File
+	backstop *time.Timer // fires if the watcher misses the deadline
+	done     chan struct{}
 
-	writing sync.Mutex // one order at a time
-	orders  *os.File
-	last    *time.Timer // the last resort, should the watcher not act
-	forced  atomic.Bool // the last resort was taken
-
-	done   chan struct{}
-	result Result // written by listen, read after done
+	mu        sync.Mutex
+	pgid      int // of the command; 0 until the watcher reports it
+	processes processSet
+	finished  bool // pids may have been reused, so the backstop must not fire
+	result    Result
 }
 
-// Start starts the watcher, which starts the command: what comes of that, [Group.Result]
-// tells. This process must have no other children: when the watcher is killed, every
-// descendant of this process is.
+// Start starts a watcher, which starts the command. A failure to execute the command is reported
+// by [Group.Result]. The caller must have no other child processes: they would be killed too.
 func Start(c Command) (*Group, error) {
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+	if err := adoptOrphans(); err != nil {
 		return nil, fmt.Errorf("becoming a child subreaper: %w", err)
 	}
-	ordersRead, orders, err := os.Pipe()
+	pid, requests, reports, err := startWatcher(c.Env)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("starting the watcher: %w", err)
 	}
-	reports, reportsWrite, err := os.Pipe()
-	if err != nil {
-		return nil, errors.Join(err, ordersRead.Close(), orders.Close())
+	g := &Group{margin: c.Margin, watcher: pid, requests: requests, done: make(chan struct{})}
+	g.backstop = time.AfterFunc(time.Until(c.Deadline)-c.Margin/2, g.killOverdue)
+	go g.wait(reports)
+
+	spec := commandSpec{
+		Path:       []byte(c.Path),
+		Foreground: shouldPassTerminal(),
+		Grace:      c.Grace,
+		Margin:     c.Margin,
 	}
-	pid, err := syscall.ForkExec("/proc/self/exe", []string{watchName, WatchArg}, &syscall.ProcAttr{
-		Env:   c.Env,
-		Files: []uintptr{0, 1, 2, ordersRead.Fd(), reportsWrite.Fd()},
-		Sys:   &syscall.SysProcAttr{Setpgid: true},
-	})
-	err = errors.Join(err, ordersRead.Close(), reportsWrite.Close())
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("starting the watcher: %w", err), orders.Close(), reports.Close())
+	for _, arg := range c.Args {
+		spec.Args = append(spec.Args, []byte(arg))
 	}
-	g := &Group{margin: c.Margin, watcher: pid, orders: orders, done: make(chan struct{})}
-	g.last = time.AfterFunc(time.Until(c.Until)-c.Margin/2, g.kill)
-	go g.listen(reports)
-	g.order(order{Start: &start{Path: []byte(c.Path), Args: bytesOf(c.Args), Terminal: c.Terminal, Grace: c.Grace, Margin: c.Margin}, Until: bootTime(c.Until)})
+	g.send(request{Start: &spec, Deadline: toUptime(c.Deadline)})
 	return g, nil
 }
 
-// Trust moves the deadline to until, which is read with its monotonic clock.
-func (g *Group) Trust(until time.Time) {
-	g.last.Reset(time.Until(until) - g.margin/2)
-	g.order(order{Until: bootTime(until)})
+// startWatcher returns the pid of a new watcher and the caller's ends of its pipes.
+func startWatcher(env []string) (pid int, requests, reports *os.File, err error) {
+	self, err := executablePath()
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	watcherIn, requests, err := os.Pipe()
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	defer watcherIn.Close()
+	reports, watcherOut, err := os.Pipe()
+	if err != nil {
+		return 0, nil, nil, errors.Join(err, requests.Close())
+	}
+	defer watcherOut.Close()
+	pid, err = syscall.ForkExec(self, []string{watcherName, WatchArg}, &syscall.ProcAttr{
+		Env:   env,
+		Files: []uintptr{0, 1, 2, requestsFD: watcherIn.Fd(), reportsFD: watcherOut.Fd()},
+		Sys:   &syscall.SysProcAttr{Setpgid: true},
+	})
+	if err != nil {
+		return 0, nil, nil, errors.Join(err, requests.Close(), reports.Close())
+	}
+	return pid, requests, reports, nil
 }
 
-// Signal forwards sig to the command's process group.
-func (g *Group) Signal(sig syscall.Signal) { g.order(order{Signal: sig}) }
+// SetDeadline moves the deadline. It uses the monotonic clock reading of t.
+func (g *Group) SetDeadline(t time.Time) {
+	g.backstop.Reset(time.Until(t) - g.margin/2)
+	g.send(request{Deadline: toUptime(t)})
+}
 
-// End sends TERM to everything and KILL after the grace time, or before the
-// trusted end if that comes first.
-func (g *Group) End() { g.order(order{End: true}) }
+// Signal sends sig to the command's process group.
+func (g *Group) Signal(sig syscall.Signal) { g.send(request{Signal: sig}) }
 
-// Resume hands over the terminal again and continues a command that had stopped
-// for want of it: after `fg` in the shell.
-func (g *Group) Resume() { g.order(order{Resume: true}) }
+// Terminate sends SIGTERM to all processes of the command. SIGKILL follows after the grace period,
+// or before the deadline if that comes first.
+func (g *Group) Terminate() { g.send(request{Terminate: true}) }
 
-// Done is closed when the command and all its descendants are gone.
+// Resume passes the terminal to the command and continues it, as needed after a shell's "fg".
+func (g *Group) Resume() { g.send(request{Resume: true}) }
+
+// Done returns a channel that is closed when all processes of the command have exited.
 func (g *Group) Done() <-chan struct{} { return g.done }
 
-// Result is valid after Done.
+// Result reports how the command ended. Call it only after Done is closed.
 func (g *Group) Result() Result { return g.result }
 
-// order fails only when the watcher is gone, which listen sees by itself.
-func (g *Group) order(o order) {
-	line, err := json.Marshal(o)
-	if err != nil {
-		panic(err) // plain struct of strings and numbers
-	}
-	g.writing.Lock()
-	defer g.writing.Unlock()
-	// A stopped watcher must not block piton: 64 KiB of pipe hold about two
-	// thousand orders, and the last resort comes long before that.
-	_, _ = g.orders.Write(append(line, '\n'))
+// send writes a request. The write fails only if the watcher is dead, which wait detects. If a
+// suspended watcher lets the pipe fill up, send blocks until the backstop fires.
+func (g *Group) send(r request) {
+	_ = json.NewEncoder(g.requests).Encode(r)
 }
 
-func (g *Group) listen(reports *os.File) {
+// wait collects the watcher's result and cleans up after it.
+func (g *Group) wait(reports *os.File) {
 	defer close(g.done)
-	var end report
-	switch err := json.NewDecoder(reports).Decode(&end); {
+	defer reports.Close()
+	final, err := g.readReports(reports)
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.finished = true
+	g.backstop.Stop()
+	switch {
 	case err != nil:
-		g.result.Err = errors.New("the watcher of the command was killed; the command was stopped")
-		g.killAll()
-	case end.Errno != 0:
-		g.result.Unstarted = end.Errno
+		g.result.Err = errors.New("the watcher process was killed; the command was stopped")
+		g.processes.kill()
+	case final.Errno != 0:
+		g.result.StartErr = final.Errno
 	default:
-		g.result.Status, g.result.Overdue = end.Status, end.Overdue
+		g.processes = processSet{} // already gone
+		g.result.Status = final.Status
+		g.result.Overdue = g.result.Overdue || final.Overdue
 	}
-	if !g.reap(5 * time.Second) {
-		g.result.Err = fmt.Errorf("processes of the command are alive and cannot be killed: %v", pidsOf(descendants(os.Getpid())))
+	if !g.reap() {
+		g.result.Err = fmt.Errorf("cannot kill the command's processes: %v", &g.processes)
 	}
-	g.last.Stop()
-	g.result.Overdue = g.result.Overdue || g.forced.Load()
-	_ = reports.Close()
+	reclaimTerminal(g.pgid)
 }
 
-// reap waits until this process has no child left, killing what it finds.
-// The watcher has said that it is done or is dead, so there is nothing to spare.
-func (g *Group) reap(atMost time.Duration) bool {
-	end := time.Now().Add(atMost)
-	for time.Now().Before(end) {
+// readReports records the command's process group and returns the final report.
+func (g *Group) readReports(reports *os.File) (report, error) {
+	decoder := json.NewDecoder(reports)
+	for {
+		var r report
+		if err := decoder.Decode(&r); err != nil || r.Started == 0 {
+			return r, err
+		}
+		g.mu.Lock()
+		g.pgid, g.processes.pgid = r.Started, r.Started
+		g.mu.Unlock()
+	}
+}
+
+// reap waits for the watcher and kills whatever it left behind. It reports whether all processes
+// were gone within reapTimeout.
+func (g *Group) reap() bool {
+	deadline := time.Now().Add(reapTimeout)
+	for {
 		pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 		switch {
-		case errors.Is(err, syscall.ECHILD):
+		case pid > 0:
+			continue
+		case errors.Is(err, syscall.ECHILD) && !g.processes.hasOrphans():
 			return true
-		case pid == 0:
-			<-time.After(retryKill)
-			for _, p := range descendants(os.Getpid()) {
-				if p.pid != g.watcher {
-					_ = syscall.Kill(p.pid, syscall.SIGKILL)
-				}
-			}
+		case time.Now().After(deadline):
+			return false
 		}
+		g.processes.kill()
+		time.Sleep(pollInterval)
 	}
-	return false
 }
 
-// kill is the last resort: it goes past the watcher, which has not acted in time.
-func (g *Group) kill() {
-	g.forced.Store(true)
-	g.killAll()
-}
-
-func (g *Group) killAll() {
-	for _, p := range descendants(os.Getpid()) {
-		_ = syscall.Kill(p.pid, syscall.SIGKILL)
+// killOverdue kills the command and a watcher that has not stopped it in time.
+func (g *Group) killOverdue() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.finished {
+		g.result.Overdue = true
+		_ = syscall.Kill(g.watcher, syscall.SIGKILL)
+		g.processes.kill()
 	}
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package group
 
@@ -11,50 +11,52 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inbox reads orders from a pipe without waiting for more.
+// An inbox reads requests from a pipe without blocking. Unlike a reader goroutine, it lets the
+// watcher be sure that it has seen every deadline extension sent so far.
 type inbox struct {
-	fd    int
-	piece [16 << 10]byte
-	rest  []byte        // the beginning of a line
-	ready chan struct{} // there may be something to read
+	fd      int
+	buf     [16 << 10]byte
+	partial []byte        // an incomplete line
+	ready   chan struct{} // receives when there may be data
 }
 
 func newInbox(fd int) *inbox {
 	b := &inbox{fd: fd, ready: make(chan struct{})}
-	_ = unix.SetNonblock(fd, true) // of this end alone
+	_ = unix.SetNonblock(fd, true)
 	ready := b.ready
 	go func() {
 		for {
-			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, -1) // interrupted: read finds nothing
+			// An interrupted poll causes a harmless spurious wakeup.
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, -1)
 			ready <- struct{}{}
 		}
 	}()
 	return b
 }
 
-// read returns all orders that have arrived; open is false when no more will.
-func (b *inbox) read() (orders []order, open bool) {
+// read returns the pending requests and reports whether the pipe is still open.
+func (b *inbox) read() (requests []request, open bool) {
 	for {
-		n, err := unix.Read(b.fd, b.piece[:])
+		n, err := unix.Read(b.fd, b.buf[:])
 		switch {
 		case errors.Is(err, syscall.EINTR):
 			continue
 		case errors.Is(err, syscall.EAGAIN):
-			return orders, true
+			return requests, true
 		case err != nil || n == 0:
-			return orders, false
+			return requests, false
 		}
-		b.rest = append(b.rest, b.piece[:n]...)
+		b.partial = append(b.partial, b.buf[:n]...)
 		for {
-			line, rest, whole := bytes.Cut(b.rest, []byte("\n"))
-			if !whole {
+			line, rest, complete := bytes.Cut(b.partial, []byte("\n"))
+			if !complete {
 				break
 			}
-			var o order
-			if json.Unmarshal(line, &o) != nil {
-				return orders, false
+			var r request
+			if json.Unmarshal(line, &r) != nil {
+				return requests, false
 			}
-			orders, b.rest = append(orders, o), rest
+			requests, b.partial = append(requests, r), rest
 		}
 	}
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package group
 
@@ -11,12 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LookPath finds the file that a shell would run for name: name itself when it
-// has a slash, else the first executable in path. The error is ENOENT when there
-// is none and EACCES when there is one that may not be executed.
+// LookPath resolves a command name against path as a shell does. Unlike exec.LookPath, it
+// distinguishes a missing file (ENOENT) from one that is not executable (EACCES).
 func LookPath(name, path string) (string, error) {
 	if strings.Contains(name, "/") {
-		return name, executable(name)
+		return name, checkExecutable(name)
 	}
 	err := error(syscall.ENOENT)
 	for _, dir := range filepath.SplitList(path) {
@@ -27,7 +26,7 @@ func LookPath(name, path string) (string, error) {
 		if !strings.Contains(file, "/") {
 			file = "./" + file
 		}
-		switch e := executable(file); e {
+		switch e := checkExecutable(file); e {
 		case nil:
 			return file, nil
 		case syscall.EACCES:
@@ -37,7 +36,7 @@ func LookPath(name, path string) (string, error) {
 	return "", err
 }
 
-func executable(file string) error {
+func checkExecutable(file string) error {
 	info, err := os.Stat(file)
 	if err != nil {
 		return syscall.ENOENT

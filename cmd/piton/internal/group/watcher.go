@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package group
 
@@ -10,197 +10,178 @@ import (
 	"runtime"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// The watcher's ends of the two pipes.
-const (
-	ordersFD  = 3
-	reportsFD = 4
-)
-
-// retryKill is the pause between two rounds of KILL while something is alive:
-// a process that was born during one round is found by the next.
-const retryKill = 3 * time.Millisecond
-
-// watcher is the state of the watching process.
+// watcher is the state of the watcher process. It exits as soon as no process is left.
 //
-//	running --(deadline near | End | command exited)--> ending --(grace over)--> killing
-//	   any  --(order pipe ended)------------------------------------------------> killing
-//
-// It leaves each state as soon as no descendant is left.
+//	running --(deadline near, Terminate, command exited)--> terminating --(grace over)--> killing
+//	any state --(caller died)--> killing
 type watcher struct {
-	inbox   *inbox
-	reports *os.File
-	alarm   *alarm
-	tty     *os.File // nil without a controlling terminal
-	start   start
+	inbox    *inbox
+	reports  *os.File
+	alarm    *alarm
+	children chan os.Signal // SIGCHLD
+	tty      *os.File       // nil without a controlling terminal
+	spec     commandSpec
 
-	pgid    int
-	status  syscall.WaitStatus
-	exited  bool // the command itself; from then on pgid may belong to a stranger
-	until   int64
-	ending  int64 // when TERM was sent, 0 before
-	killing bool
-	overdue bool
+	pid       int // of the command; also its process group
+	processes processSet
+	exited    bool // the command was reaped, so pid may have been reused
+	status    syscall.WaitStatus
+
+	deadline     time.Duration // an uptime
+	terminatedAt time.Duration // uptime at SIGTERM, or 0
+	killing      bool
+	overdue      bool
 }
 
-// Watch is the main function of the watcher and returns its exit code.
+// Watch is the main function of a watcher process. It returns the exit code.
 func Watch() int {
-	// The parent-death signal of the command follows the thread that forked it.
+	// Linux sends the parent-death signal when the forking thread exits, so keep that thread.
 	runtime.LockOSThread()
-	unix.CloseOnExec(ordersFD)
-	unix.CloseOnExec(reportsFD)
-	w := &watcher{reports: os.NewFile(reportsFD, "reports"), inbox: newInbox(ordersFD)}
-	var first []order
-	for open := true; open && len(first) == 0; {
-		<-w.inbox.ready
-		first, open = w.inbox.read()
+	syscall.CloseOnExec(requestsFD)
+	syscall.CloseOnExec(reportsFD)
+	w := &watcher{
+		inbox:    newInbox(requestsFD),
+		reports:  os.NewFile(reportsFD, "reports"),
+		children: make(chan os.Signal, 1),
 	}
-	if len(first) == 0 || first[0].Start == nil {
+	var pending []request
+	for open := true; open && len(pending) == 0; {
+		<-w.inbox.ready
+		pending, open = w.inbox.read()
+	}
+	if len(pending) == 0 || pending[0].Start == nil {
 		return 1
 	}
-	w.start, w.until = *first[0].Start, first[0].Until
-	children := make(chan os.Signal, 1)
-	if err := w.launch(children); err != nil {
-		var errno syscall.Errno
-		if !errors.As(err, &errno) {
-			errno = syscall.EIO
-		}
-		w.report(report{Errno: errno})
+	w.spec = *pending[0].Start
+	if err := w.startCommand(); err != nil {
+		errno := syscall.EIO
+		errors.As(err, &errno)
+		w.send(report{Errno: errno})
 		return 0
 	}
-	for _, o := range first[1:] { // said while this process was on its way
-		w.obey(o)
+	for _, r := range pending {
+		w.handle(r)
 	}
-	w.loop(children)
+	w.loop()
+	w.send(report{Status: w.status, Overdue: w.overdue})
 	return 0
 }
 
-// launch starts the command and lets go of its streams, so that a pipe ends when
-// the command closes it.
-func (w *watcher) launch(children chan os.Signal) error {
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+func (w *watcher) startCommand() (err error) {
+	if err := adoptOrphans(); err != nil {
 		return err
 	}
-	var err error
 	if w.alarm, err = newAlarm(); err != nil {
 		return err
 	}
-	w.tty, _ = os.OpenFile("/dev/tty", os.O_RDWR, 0) // none: nothing to hand over
-	signal.Notify(children, syscall.SIGCHLD)
-	// Whatever hits the terminal or is sent by name must not end the watcher.
-	// Caught, not ignored: the command would inherit that.
-	Deafen(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTSTP,
-		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGALRM)
-	sys := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if w.start.Terminal && w.tty != nil {
-		sys.Foreground, sys.Ctty = true, int(w.tty.Fd())
+	w.tty, _ = os.OpenFile("/dev/tty", os.O_RDWR, 0)
+	signal.Notify(w.children, syscall.SIGCHLD)
+	// The watcher must outlive the command even if a service manager signals every process.
+	DiscardSignals(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT,
+		syscall.SIGTSTP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGALRM)
+
+	attr := &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: commandAttr()}
+	if w.spec.Foreground && w.tty != nil {
+		attr.Sys.Foreground, attr.Sys.Ctty = true, int(w.tty.Fd())
 	}
-	w.pgid, err = syscall.ForkExec(string(w.start.Path), stringsOf(w.start.Args), &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: sys,
-	})
-	if err != nil {
+	var args []string
+	for _, arg := range w.spec.Args {
+		args = append(args, string(arg))
+	}
+	if w.pid, err = syscall.ForkExec(string(w.spec.Path), args, attr); err != nil {
 		return err
 	}
-	DropStreams(0, 1, 2)
-	_ = os.WriteFile("/proc/self/comm", []byte(watchName), 0) // cosmetic
+	w.send(report{Started: w.pid})
+	w.processes.pgid = w.pid
+	DetachStreams(0, 1, 2)
+	setProcessName(watcherName)
 	return nil
 }
 
-func (w *watcher) loop(children <-chan os.Signal) {
-	for !w.reap() {
-		// What was said while this process stood still comes before what has become due meanwhile.
-		now := bootNow()
-		w.hear()
-		w.act(now)
+// loop returns when all processes of the command have exited.
+func (w *watcher) loop() {
+	for {
+		hasChildren := w.reap()
+		if !hasChildren && !w.processes.hasOrphans() {
+			return
+		}
+		// Read the clock before the requests. Otherwise a watcher that was suspended in between
+		// would enforce a deadline that has since been extended.
+		now := uptime()
+		w.readRequests()
+		next := w.enforceDeadline(now)
+		if w.killing || !hasChildren { // orphans do not cause SIGCHLD
+			next = uptime() + pollInterval
+		}
+		if err := w.alarm.set(next); err != nil { // the deadline cannot be enforced later
+			w.killing = true
+			w.processes.kill()
+		}
 		select {
 		case <-w.inbox.ready:
-		case <-children:
+		case <-w.children:
 		case <-w.alarm.C:
 		}
 	}
-	w.report(report{Status: w.status, Overdue: w.overdue})
 }
 
-// hear obeys what piton has said so far.
-func (w *watcher) hear() {
-	if w.inbox.ready == nil {
-		return
+func (w *watcher) readRequests() {
+	requests, open := w.inbox.read()
+	for _, r := range requests {
+		w.handle(r)
 	}
-	orders, open := w.inbox.read()
-	for _, o := range orders {
-		w.obey(o)
-	}
-	if !open { // piton is dead
+	if !open { // the caller died
 		w.inbox.ready, w.killing = nil, true
 	}
 }
 
-func (w *watcher) obey(o order) {
-	if o.Until != 0 {
-		w.until = o.Until
+func (w *watcher) handle(r request) {
+	if r.Deadline != 0 {
+		w.deadline = r.Deadline
 	}
-	if o.Signal != 0 && !w.exited {
-		_ = syscall.Kill(-w.pgid, o.Signal) // gone already: reap sees it
+	if r.Signal != 0 && !w.exited {
+		_ = syscall.Kill(-w.pid, r.Signal)
 	}
-	if o.End {
-		w.end()
+	if r.Terminate {
+		w.terminate()
 	}
-	if o.Resume && !w.exited {
-		handOver(w.tty, w.pgid)
-		_ = syscall.Kill(-w.pgid, syscall.SIGCONT)
+	if r.Resume && !w.exited {
+		passTerminal(w.tty, w.pid)
+		_ = syscall.Kill(-w.pid, syscall.SIGCONT)
 	}
 }
 
-// act does what is due at now and arms the alarm for what is due next.
-func (w *watcher) act(now int64) {
-	next := w.until - int64(max(w.start.Grace, w.start.Margin))
-	if w.ending == 0 && now >= next {
+// enforceDeadline sends the signals that are due at now and returns when the next one is due.
+func (w *watcher) enforceDeadline(now time.Duration) (next time.Duration) {
+	next = w.deadline - max(w.spec.Grace, w.spec.Margin)
+	if w.terminatedAt == 0 && now >= next {
 		w.overdue = true
-		w.end()
+		w.terminate()
 	}
-	if w.ending != 0 {
-		next = min(w.ending+int64(w.start.Grace), w.until-int64(w.start.Margin))
+	if w.terminatedAt != 0 {
+		next = min(w.terminatedAt+w.spec.Grace, w.deadline-w.spec.Margin)
 		if now >= next {
 			w.killing = true
 		}
 	}
 	if w.killing {
-		w.signalAll(syscall.SIGKILL)
-		next = bootNow() + int64(retryKill)
+		w.processes.kill()
 	}
-	if err := w.alarm.set(next); err != nil {
-		// Without a clock nothing can be promised: end it now.
-		w.signalAll(syscall.SIGKILL)
-		w.killing = true
-	}
+	return next
 }
 
-func (w *watcher) end() {
-	if w.ending != 0 {
+func (w *watcher) terminate() {
+	if w.terminatedAt != 0 {
 		return
 	}
-	w.ending = bootNow()
-	w.signalAll(syscall.SIGTERM)
-	w.signalAll(syscall.SIGCONT) // a stopped process cannot react to TERM
+	w.terminatedAt = uptime()
+	w.processes.signal(syscall.SIGTERM)
+	w.processes.signal(syscall.SIGCONT) // a suspended process cannot handle SIGTERM
 }
 
-// signalAll reaches the command's group in one step and then, one by one, the
-// descendants that left it.
-func (w *watcher) signalAll(sig syscall.Signal) {
-	if !w.exited {
-		_ = syscall.Kill(-w.pgid, sig)
-	}
-	for _, p := range descendants(os.Getpid()) {
-		if w.exited || p.pgrp != w.pgid {
-			_ = syscall.Kill(p.pid, sig)
-		}
-	}
-}
-
-// reap collects ended children and reports whether none is left.
+// reap collects children that have exited and reports whether any remain.
 func (w *watcher) reap() bool {
 	for {
 		var status syscall.WaitStatus
@@ -208,40 +189,30 @@ func (w *watcher) reap() bool {
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil: // ECHILD
-			return true
-		case pid == 0:
 			return false
-		case status.Stopped():
-			if pid == w.pgid {
-				w.stopped(status.StopSignal())
-			}
-		case pid == w.pgid:
+		case pid == 0:
+			return true
+		case pid != w.pid: // an adopted orphan
+		case status.Exited() || status.Signaled():
 			w.status, w.exited = status, true
-			w.end()
+			w.processes.leaderExited()
+			w.terminate()
+		default: // on BSD and macOS, status.Stopped is false for SIGSTOP
+			w.handleStop(status.StopSignal())
 		}
 	}
 }
 
-// stopped answers job control. A command that stopped for want of the terminal
-// gets it if piton has it. Ctrl-Z is undone: a holder that sleeps keeps everyone
-// else waiting. Any other stop is the operator's will and stays.
-func (w *watcher) stopped(sig syscall.Signal) {
-	switch sig {
-	case syscall.SIGTTIN, syscall.SIGTTOU:
-		if !handOver(w.tty, w.pgid) {
-			return
-		}
-	case syscall.SIGTSTP:
-	default:
-		return
+// handleStop implements job control for a command that sig has suspended. Ctrl-Z is undone because
+// a suspended holder would block every waiter. SIGSTOP is deliberate and is respected.
+func (w *watcher) handleStop(sig syscall.Signal) {
+	needsTerminal := sig == syscall.SIGTTIN || sig == syscall.SIGTTOU
+	if sig == syscall.SIGTSTP || needsTerminal && passTerminal(w.tty, w.pid) {
+		_ = syscall.Kill(-w.pid, syscall.SIGCONT)
 	}
-	_ = syscall.Kill(-w.pgid, syscall.SIGCONT)
 }
 
-func (w *watcher) report(r report) {
-	line, err := json.Marshal(r)
-	if err != nil {
-		panic(err) // plain struct of numbers
-	}
-	_, _ = w.reports.Write(append(line, '\n')) // piton dead: the order pipe tells
+// send writes a report. The write fails only if the caller is dead, which readRequests detects.
+func (w *watcher) send(r report) {
+	_ = json.NewEncoder(w.reports).Encode(r)
 }

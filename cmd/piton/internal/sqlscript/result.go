@@ -10,20 +10,21 @@ import (
 	"unicode/utf8"
 )
 
-// Result is what statements have returned, ready to be written. The zero value is empty;
-// set JSON before the first call of [Result.Add].
+// A Result buffers the output of a script.
 //
-// As text, each row is a line with tabs between its columns, and NULL is \N; a tab, a line
-// break and a backslash within a value are \t, \n, \r and \\. So mysqldump --tab and the
-// text format of PostgreSQL's COPY have it, too. As JSON, all rows are one array of objects.
+// The text format is that of PostgreSQL's COPY: one row per line, tabs between columns, \N for
+// NULL, and the escapes \t, \n, \r and \\. The JSON format is one array of objects.
 type Result struct {
+	// JSON selects the format. Set it before running the script.
 	JSON bool
+	// ImplicitCommit is the position of the last statement that may have committed the work up to
+	// that point, as DDL does on MySQL. It is empty if there was none.
+	ImplicitCommit string
 
 	text bytes.Buffer
-	rows int
 }
 
-// String returns the rows of all calls of [Result.Add].
+// String returns the formatted rows of all statements.
 func (r *Result) String() string {
 	if !r.JSON {
 		return r.text.String()
@@ -31,13 +32,13 @@ func (r *Result) String() string {
 	return "[" + r.text.String() + "]\n"
 }
 
-// Add reads rows to their end; the caller closes them.
-func (r *Result) Add(rows *sql.Rows) error {
+// addRows formats the current result set of rows.
+func (r *Result) addRows(rows *sql.Rows) error {
 	columns, err := rows.ColumnTypes()
 	if err != nil {
 		return err
 	}
-	names, err := r.names(columns)
+	names, err := r.quotedNames(columns)
 	if err != nil {
 		return err
 	}
@@ -50,25 +51,27 @@ func (r *Result) Add(rows *sql.Rows) error {
 			return err
 		}
 		for i, column := range columns {
-			values[i] = plain(values[i], column.DatabaseTypeName())
+			values[i] = normalize(values[i], column.DatabaseTypeName())
 		}
-		if err := r.add(names, values); err != nil {
+		if !r.JSON {
+			r.addTextRow(values)
+		} else if err := r.addJSONRow(names, values); err != nil {
 			return err
 		}
 	}
 	return rows.Err()
 }
 
-// names returns the keys of the objects, each with its quotes.
-func (r *Result) names(columns []*sql.ColumnType) ([]string, error) {
+// quotedNames returns the column names as JSON keys.
+func (r *Result) quotedNames(columns []*sql.ColumnType) ([]string, error) {
 	names, seen := make([]string, len(columns)), map[string]bool{}
 	for i, column := range columns {
 		name := column.Name()
 		if r.JSON && seen[name] {
-			return nil, fmt.Errorf("two columns have the name %q; give one another name with AS", name)
+			return nil, fmt.Errorf("duplicate column name %q; rename one with AS", name)
 		}
 		seen[name] = true
-		quoted, err := encode(name)
+		quoted, err := encodeJSON(name)
 		if err != nil {
 			return nil, err
 		}
@@ -79,30 +82,31 @@ func (r *Result) names(columns []*sql.ColumnType) ([]string, error) {
 
 var escapes = strings.NewReplacer("\\", `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 
-func (r *Result) add(names []string, values []any) error {
-	if !r.JSON {
-		for i, value := range values {
-			if i > 0 {
-				r.text.WriteByte('\t')
-			}
-			if value == nil {
-				r.text.WriteString(`\N`)
-			} else {
-				r.text.WriteString(escapes.Replace(fmt.Sprint(value)))
-			}
+func (r *Result) addTextRow(values []any) {
+	for i, value := range values {
+		if i > 0 {
+			r.text.WriteByte('\t')
 		}
-		r.text.WriteByte('\n')
-		return nil
+		if value == nil {
+			r.text.WriteString(`\N`)
+		} else {
+			r.text.WriteString(escapes.Replace(fmt.Sprint(value)))
+		}
 	}
-	if r.rows++; r.rows > 1 {
+	r.text.WriteByte('\n')
+}
+
+// addJSONRow writes the object by hand to preserve the order of the columns.
+func (r *Result) addJSONRow(names []string, values []any) error {
+	if r.text.Len() > 0 {
 		r.text.WriteByte(',')
 	}
 	r.text.WriteByte('{')
 	for i, value := range values {
 		if text, ok := value.(string); ok && !utf8.ValidString(text) {
-			return fmt.Errorf("the value of %s is no text, which JSON cannot hold; select it as text, as encode(..., 'hex') or HEX(...)", names[i])
+			return fmt.Errorf("column %s is not valid UTF-8; select it as hex for JSON", names[i])
 		}
-		encoded, err := encode(value)
+		encoded, err := encodeJSON(value)
 		if err != nil {
 			return err
 		}
@@ -115,7 +119,7 @@ func (r *Result) add(names []string, values []any) error {
 	return nil
 }
 
-func encode(v any) (string, error) {
+func encodeJSON(v any) (string, error) {
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
@@ -123,21 +127,21 @@ func encode(v any) (string, error) {
 	return strings.TrimSuffix(text.String(), "\n"), err
 }
 
-// plain turns what drivers return into nil, bool, string or a number, as databases
-// write it.
-func plain(v any, kind string) any {
+// normalize converts a driver value to nil, a bool, a string or a number, formatted as the
+// database would print it.
+func normalize(v any, dbType string) any {
 	switch v := v.(type) {
 	case []byte:
 		return string(v)
 	case float32:
-		return number(v)
+		return shortestFloat(v)
 	case float64:
-		if kind == "FLOAT4" {
-			return number(float32(v))
+		if dbType == "FLOAT4" {
+			return shortestFloat(float32(v))
 		}
-		return number(v)
+		return shortestFloat(v)
 	case time.Time:
-		switch kind {
+		switch dbType {
 		case "DATE":
 			return v.Format(time.DateOnly)
 		case "TIMESTAMPTZ":
@@ -148,10 +152,10 @@ func plain(v any, kind string) any {
 	return v
 }
 
-// number has the digits that the value needs, and no more.
-func number(v any) any {
-	text, err := encode(v)
-	if err != nil { // NaN, or infinite
+// shortestFloat formats a float with the fewest digits that identify it.
+func shortestFloat(v any) any {
+	text, err := encodeJSON(v)
+	if err != nil { // NaN or infinity
 		return fmt.Sprint(v)
 	}
 	return json.Number(text)

@@ -38,7 +38,7 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-func TestWhatWouldEndTheTransactionIsRefused(t *testing.T) {
+func TestSplitRejectsTransactionControl(t *testing.T) {
 	for text, want := range map[string]string{
 		"SELECT 1;\n\n-- why\ncommit;":         "job.sql line 4: COMMIT: ",
 		"begin; SELECT 1":                      "job.sql line 1: BEGIN: ",
@@ -47,7 +47,7 @@ func TestWhatWouldEndTheTransactionIsRefused(t *testing.T) {
 		"/* so */ ROLLBACK AND CHAIN":          "ROLLBACK: ",
 		"SET @@session.autocommit = 1":         "AUTOCOMMIT: ",
 		"/*!50000 COMMIT */":                   "COMMIT: ",
-		"COPY a\nFROM STDIN":                   "job.sql line 1: COPY has no stream here",
+		"COPY a\nFROM STDIN":                   "job.sql line 1: COPY cannot use STDIN",
 		"SELECT 'a":                            "job.sql line 1:8: unclosed quote",
 		"BEGIN IMMEDIATE; UPDATE a SET b; END": "BEGIN: ",
 	} {
@@ -57,7 +57,7 @@ func TestWhatWouldEndTheTransactionIsRefused(t *testing.T) {
 	}
 }
 
-func TestStatementsThatMayCommit(t *testing.T) {
+func TestMayCommit(t *testing.T) {
 	for text, want := range map[string]bool{
 		"update a SET b = 1":            false,
 		"SET @a := 1":                   false,
@@ -68,20 +68,20 @@ func TestStatementsThatMayCommit(t *testing.T) {
 		"EXECUTE IMMEDIATE 'COMMIT'":    true,
 		"SET STATEMENT lock_wait_timeout = 1 FOR COMMIT": true,
 	} {
-		if got := (Statement{Text: text}).MayCommit(sqlguard.MySQL); got != want {
+		if got := (Statement{Text: text}).mayCommit(sqlguard.MySQL); got != want {
 			t.Errorf("%q: %v; want %v", text, got, want)
 		}
 	}
-	if (Statement{Text: "TRUNCATE a"}).MayCommit(sqlguard.Postgres) {
+	if (Statement{Text: "TRUNCATE a"}).mayCommit(sqlguard.Postgres) {
 		t.Error("PostgreSQL truncates within the transaction; want false")
 	}
 }
 
-// SQLite would carry out both statements of a text, and the rest without a transaction.
-func TestColumnsNamedBeginAreNoBodies(t *testing.T) {
+// SQLite would commit at END and run the rest outside the transaction.
+func TestColumnNamedBegin(t *testing.T) {
 	text := "SELECT begin FROM shifts; UPDATE shifts SET n = 1; END; UPDATE shifts SET n = 2"
 	if got, err := Split(sqlguard.SQLite, "-c", text); err == nil || !strings.Contains(err.Error(), "END: all statements") {
-		t.Errorf("%v, %v; want a refusal", got, err)
+		t.Errorf("%v, %v; want an error", got, err)
 	}
 	if got, err := Split(sqlguard.SQLite, "-c", "SELECT begin FROM shifts; SELECT 2"); err != nil || len(got) != 2 {
 		t.Errorf("%v, %v; want two statements", got, err)
