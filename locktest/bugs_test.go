@@ -10,12 +10,12 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-// mistakes are coordinators that break one law each, at least.
-var mistakes = []struct {
-	law, mistake, says string
-	spoil              func(b *broken, c *memlock.Coordinator)
+// bugs lists driver bugs, the guarantee that must catch each, and part of the expected error.
+var bugs = []struct {
+	guarantee, name, want string
+	inject                func(b *buggy, c *memlock.Coordinator)
 }{
-	{"IdempotentPerHolder", "the holder itself is told that the lock is held", "the same holder again", func(b *broken, c *memlock.Coordinator) {
+	{"IdempotentPerHolder", "refuses the current holder", "repeated acquire", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if held, ok, _ := c.Get(ctx, r.Lock); ok {
 				return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Token: held.Token, Remaining: held.Remaining}
@@ -23,7 +23,7 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"IdempotentPerHolder", "a floor does not lift the token of who holds", "with a floor above its token", func(b *broken, c *memlock.Coordinator) {
+	{"IdempotentPerHolder", "ignores the holder's floor", "with a floor above the holder's token", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if _, held, _ := c.Get(ctx, r.Lock); held {
 				r.Floor = 0
@@ -31,25 +31,25 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"TokenGrows", "tokens restart with each grant", "after release: token 1, before it 1", func(b *broken, c *memlock.Coordinator) {
+	{"TokenGrows", "restarts tokens", "after release: token 1 follows token 1", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
 			g.Token = r.Floor + 1
 			return g, err
 		}
 	}},
-	{"FloorIsHonoured", "the floor is not looked at", "floor 1: the token is 1", func(b *broken, c *memlock.Coordinator) {
+	{"FloorIsHonoured", "ignores the floor", "floor 1: got token 1", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			r.Floor = 0
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"RenewOnlyOwn", "a renewal revives", "renewal of an expired grant: done", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "revives expired grants", "renew an expired grant: succeeded", func(b *buggy, c *memlock.Coordinator) {
 		b.renew = func(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 			return c.Acquire(ctx, piton.Request{Lock: g.Lock, Holder: g.Holder, TTL: g.TTL})
 		}
 	}},
-	{"RenewOnlyOwn", "the token is not compared", "renewal with another token: done", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "ignores the token", "renew with a higher token: succeeded", func(b *buggy, c *memlock.Coordinator) {
 		b.batch = func(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
 			results := make([]piton.RenewResult, len(grants))
 			for i, g := range grants {
@@ -64,7 +64,7 @@ var mistakes = []struct {
 			return c.Renew(ctx, g)
 		}
 	}},
-	{"ReleaseOnlyOwn", "release does not compare", "done; want a *piton.LostError", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseOnlyOwn", "ignores the fence", "succeeded, want a *piton.LostError", func(b *buggy, c *memlock.Coordinator) {
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			if held, ok, _ := c.Get(ctx, g.Lock); ok {
 				_, err := c.Break(ctx, g.Lock, held.Token)
@@ -73,7 +73,7 @@ var mistakes = []struct {
 			return nil
 		}
 	}},
-	{"ReleaseOnlyOwn", "a repeated release is an error", "not held", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseOnlyOwn", "fails on a free lock", "not held", func(b *buggy, c *memlock.Coordinator) {
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			if _, ok, _ := c.Get(ctx, g.Lock); !ok {
 				return errors.New("not held")
@@ -81,7 +81,7 @@ var mistakes = []struct {
 			return c.Release(ctx, g)
 		}
 	}},
-	{"NoSharedClock", "grants end early", "after the request for", func(b *broken, c *memlock.Coordinator) {
+	{"NoSharedClock", "expires early", "expired after only", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			ttl := r.TTL
 			r.TTL = ttl * 9 / 10
@@ -90,7 +90,7 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"NoSharedClock", "grants never end by themselves", "the end of a crashed holder's grant", func(b *broken, c *memlock.Coordinator) {
+	{"NoSharedClock", "never expires", "still held", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			ttl := r.TTL
 			r.TTL = time.Hour
@@ -108,7 +108,7 @@ var mistakes = []struct {
 			return held, ok, err
 		}
 	}},
-	{"NoSharedClock", "the last millisecond is none", "which stands for unknown", func(b *broken, c *memlock.Coordinator) {
+	{"NoSharedClock", "rounds the last millisecond to zero", "which means unknown", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
 			var held *piton.HeldError
@@ -118,7 +118,7 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"OddNames", "names are compared without case", "with other names held", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "folds case", "while similar names are held", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			lock := r.Lock
 			r.Lock = strings.ToLower(lock)
@@ -127,7 +127,7 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"OddNames", "any name is accepted", "want it refused", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "accepts any name", "invalid name", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if piton.ValidateLock(r.Lock) != nil {
 				return piton.Grant{Fence: piton.Fence{Lock: r.Lock, Token: 1, Holder: r.Holder}, TTL: r.TTL}, nil
@@ -135,7 +135,7 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"OneHolder", "everybody is granted", "hold at once", func(b *broken, c *memlock.Coordinator) {
+	{"OneHolder", "grants every request", "holders at once", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if held, ok, _ := c.Get(ctx, r.Lock); ok {
 				_, _ = c.Break(ctx, r.Lock, held.Token)
@@ -143,18 +143,18 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"WakeUp", "nobody is told", "was not told of a release", func(b *broken, _ *memlock.Coordinator) {
+	{"WakeUp", "never notifies", "after a release, watcher 0 was not notified", func(b *buggy, _ *memlock.Coordinator) {
 		b.watch = func(context.Context, string) (<-chan struct{}, func(), error) {
 			return make(chan struct{}), func() {}, nil
 		}
 	}},
-	{"TokenHeals", "the floor of a repair is not looked at", "after the loss of memory", func(b *broken, c *memlock.Coordinator) {
+	{"TokenHeals", "ignores the floor", "after data loss", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			r.Floor = 0
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"UnknownIsNotNo", "release of token 0 does nothing", "after the clean-up", func(b *broken, c *memlock.Coordinator) {
+	{"UnknownIsNotNo", "ignores a release with token 0", "after cleanup", func(b *buggy, c *memlock.Coordinator) {
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			if g.Token == 0 {
 				return nil
@@ -162,7 +162,7 @@ var mistakes = []struct {
 			return c.Release(ctx, g)
 		}
 	}},
-	{"LostBeforeExpired", "more is promised than is kept", "before the end of the holder's trusted time", func(b *broken, c *memlock.Coordinator) {
+	{"LostBeforeExpired", "overstates the TTL", "before the lease deadline", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			ttl := r.TTL
 			r.TTL = ttl / 2
@@ -171,14 +171,14 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"LostIsFinal", "tokens repeat", "the next token 1 after 1", func(b *broken, c *memlock.Coordinator) {
+	{"LostIsFinal", "repeats tokens", "token 1 follows token 1", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
 			g.Token = r.Floor + 1
 			return g, err
 		}
 	}},
-	{"ReleaseAfterWork", "a lock ends when a contender looks", "in the work: nobody holds", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseAfterWork", "releases at once", "the lock is free", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
 			if err == nil {
@@ -187,7 +187,7 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"IdempotentPerHolder", "asking again does not start the time anew", "while the second time runs", func(b *broken, c *memlock.Coordinator) {
+	{"IdempotentPerHolder", "does not restart the TTL", "during the restarted TTL", func(b *buggy, c *memlock.Coordinator) {
 		first := map[string]piton.Grant{}
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if g, again := first[r.Holder]; again && r.Floor == 0 {
@@ -200,7 +200,7 @@ var mistakes = []struct {
 			return g, err
 		}
 	}},
-	{"TokenGrows", "a break forgets the counter", "after break", func(b *broken, c *memlock.Coordinator) {
+	{"TokenGrows", "resets the counter on break", "after break", func(b *buggy, c *memlock.Coordinator) {
 		last := int64(0)
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
@@ -216,7 +216,7 @@ var mistakes = []struct {
 			return c.Break(ctx, lock, held.Token)
 		}
 	}},
-	{"FloorIsHonoured", "a floor without room ends the grant of who holds", "the grant of who holds", func(b *broken, c *memlock.Coordinator) {
+	{"FloorIsHonoured", "drops the grant on an invalid floor", "renew after a request with floor MaxToken", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if r.Floor == piton.MaxToken {
 				_ = c.Release(ctx, piton.Grant{Fence: piton.Fence{Lock: r.Lock, Holder: r.Holder}})
@@ -224,7 +224,7 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"RenewOnlyOwn", "a refused renewal gives the present holder more time", "holds", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "extends on a refused renewal", "still held", func(b *buggy, c *memlock.Coordinator) {
 		holders := map[string]piton.Grant{}
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			g, err := c.Acquire(ctx, r)
@@ -234,13 +234,13 @@ var mistakes = []struct {
 			return g, err
 		}
 		b.renew = func(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-			present := holders[g.Lock]
-			present.TTL = g.TTL
-			_, _ = c.Renew(ctx, present)
+			current := holders[g.Lock]
+			current.TTL = g.TTL
+			_, _ = c.Renew(ctx, current)
 			return c.Renew(ctx, g)
 		}
 	}},
-	{"RenewOnlyOwn", "a renewal is no heartbeat", "the last heartbeat was", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "does not reset the heartbeat age", "got heartbeat age", func(b *buggy, c *memlock.Coordinator) {
 		var granted time.Time
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			granted = time.Now()
@@ -252,7 +252,7 @@ var mistakes = []struct {
 			return held, ok, err
 		}
 	}},
-	{"RenewOnlyOwn", "one refusal spoils a batch", "of one's own grant", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "fails a batch on one refusal", "valid batch entry", func(b *buggy, c *memlock.Coordinator) {
 		b.batch = func(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
 			results := make([]piton.RenewResult, len(grants))
 			var err error
@@ -265,7 +265,7 @@ var mistakes = []struct {
 			return results
 		}
 	}},
-	{"RenewOnlyOwn", "a batch leaves refusals out", "results", func(b *broken, c *memlock.Coordinator) {
+	{"RenewOnlyOwn", "omits refusals from a batch", "results", func(b *buggy, c *memlock.Coordinator) {
 		b.batch = func(ctx context.Context, grants []piton.Grant) (results []piton.RenewResult) {
 			for _, g := range grants {
 				if renewed, err := c.Renew(ctx, g); err == nil {
@@ -275,7 +275,7 @@ var mistakes = []struct {
 			return results
 		}
 	}},
-	{"ReleaseOnlyOwn", "the clean-up of an unknown holder ends whatever is held", "whatever an older holder has: done", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseOnlyOwn", "ignores the holder with token 0", "an older holder and token 0: succeeded", func(b *buggy, c *memlock.Coordinator) {
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			if held, ok, _ := c.Get(ctx, g.Lock); ok && g.Token == 0 {
 				_, err := c.Break(ctx, g.Lock, held.Token)
@@ -284,7 +284,7 @@ var mistakes = []struct {
 			return c.Release(ctx, g)
 		}
 	}},
-	{"ReleaseOnlyOwn", "the new holder's token is not told", "taken by token 0", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseOnlyOwn", "omits the successor's token", "lost to token 0", func(b *buggy, c *memlock.Coordinator) {
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			err := c.Release(ctx, g)
 			var lost *piton.LostError
@@ -294,35 +294,35 @@ var mistakes = []struct {
 			return err
 		}
 	}},
-	{"ReleaseOnlyOwn", "a break does not compare", "break of another token: done", func(b *broken, c *memlock.Coordinator) {
+	{"ReleaseOnlyOwn", "breaks any token", "break with the wrong token: succeeded", func(b *buggy, c *memlock.Coordinator) {
 		b.breaks = func(ctx context.Context, lock string, _ piton.Token) (bool, error) {
 			held, _, _ := c.Get(ctx, lock)
 			return c.Break(ctx, lock, held.Token)
 		}
 	}},
-	{"NoSharedClock", "more time remains than was granted", "remain of", func(b *broken, c *memlock.Coordinator) {
+	{"NoSharedClock", "overstates the remaining time", "remaining of a TTL", func(b *buggy, c *memlock.Coordinator) {
 		b.get = func(ctx context.Context, lock string) (piton.Held, bool, error) {
 			held, ok, err := c.Get(ctx, lock)
-			held.Remaining *= 1000 // another unit
+			held.Remaining *= 1000 // wrong unit
 			return held, ok, err
 		}
 	}},
-	{"OddNames", "a prefix is a pattern", "list of", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "treats a prefix as a pattern", "with limit 0", func(b *buggy, c *memlock.Coordinator) {
 		b.list = func(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
 			return c.List(ctx, strings.TrimRight(prefix, "%_*?"), limit)
 		}
 	}},
-	{"OddNames", "the limit is not kept", "at most 3", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "ignores the limit", "with limit 3", func(b *buggy, c *memlock.Coordinator) {
 		b.list = func(ctx context.Context, prefix string, _ int) ([]piton.Held, error) { return c.List(ctx, prefix, 0) }
 	}},
-	{"OddNames", "a name is shown in another form", "for", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "trims names", "got lock name", func(b *buggy, c *memlock.Coordinator) {
 		b.get = func(ctx context.Context, lock string) (piton.Held, bool, error) {
 			held, ok, err := c.Get(ctx, lock)
 			held.Lock = strings.TrimSpace(held.Lock)
 			return held, ok, err
 		}
 	}},
-	{"OddNames", "a name of one byte is refused", "a name of one byte", func(b *broken, c *memlock.Coordinator) {
+	{"OddNames", "rejects a one-byte name", "too short", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if len(r.Lock) == 1 {
 				return piton.Grant{}, errors.New("too short")
@@ -330,7 +330,7 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"WakeUp", "a stop ends all watches of the lock", "after another watcher stopped", func(b *broken, c *memlock.Coordinator) {
+	{"WakeUp", "stops all watchers at once", "after another watcher stopped", func(b *buggy, c *memlock.Coordinator) {
 		var stops []func()
 		b.watch = func(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
 			hints, stop, err := c.Watch(ctx, lock)
@@ -342,7 +342,7 @@ var mistakes = []struct {
 			}, err
 		}
 	}},
-	{"UnknownIsNotNo", "a lost reply is followed by a refusal", "the reply was lost", func(b *broken, c *memlock.Coordinator) {
+	{"UnknownIsNotNo", "refuses a retry", "after a lost response", func(b *buggy, c *memlock.Coordinator) {
 		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
 			if held, ok, _ := c.Get(ctx, r.Lock); ok {
 				return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Token: held.Token, Remaining: held.Remaining}
@@ -350,16 +350,14 @@ var mistakes = []struct {
 			return c.Acquire(ctx, r)
 		}
 	}},
-	{"NothingLeft", "a watcher is never forgotten", "the end of all goroutines", func(b *broken, c *memlock.Coordinator) {
+	{"NothingLeft", "leaks a watcher", "goroutines of closed clients", func(b *buggy, c *memlock.Coordinator) {
 		b.watch = func(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
 			hints, stop, err := c.Watch(ctx, lock)
-			stuck := make(chan struct{})
-			leaks.add(stuck)
-			go func() { <-stuck }()
+			go func() { <-time.After(10 * time.Minute) }()
 			return hints, stop, err
 		}
 	}},
-	{"NothingLeft", "old locks are collected, and living ones with them", "a lease that lived meanwhile was collected, too", func(b *broken, c *memlock.Coordinator) {
+	{"NothingLeft", "collects held locks", "acquire a held lock after cleanup", func(b *buggy, c *memlock.Coordinator) {
 		released := 0
 		b.release = func(ctx context.Context, g piton.Grant) error {
 			if released++; released%100 == 0 {
@@ -369,6 +367,22 @@ var mistakes = []struct {
 				}
 			}
 			return c.Release(ctx, g)
+		}
+	}},
+	{"FloorIsHonoured", "accepts an empty holder", "empty holder", func(b *buggy, c *memlock.Coordinator) {
+		b.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
+			if r.Holder == "" {
+				r.Holder = "anonymous"
+			}
+			return c.Acquire(ctx, r)
+		}
+	}},
+	{"UnknownIsNotNo", "reports cancellation as a loss", "Renew with a canceled context", func(b *buggy, c *memlock.Coordinator) {
+		b.renew = func(ctx context.Context, g piton.Grant) (piton.Grant, error) {
+			if ctx.Err() != nil {
+				return g, piton.ErrLost
+			}
+			return c.Renew(ctx, g)
 		}
 	}},
 }

@@ -1,242 +1,171 @@
 package locktest
 
+// This file checks when grants expire.
+
 import (
-	"context"
-	"errors"
-	"fmt"
-	"runtime"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/pitonlock/piton"
 )
 
-func lostBeforeExpired(ctx context.Context, h Harness) error {
-	hang := make(chan struct{})
-	defer close(hang)
-	fail := func(context.Context, piton.Grant) (piton.Grant, error) { return piton.Grant{}, errLost }
-	deaf := func(ctx context.Context, g piton.Grant) (piton.Grant, error) { <-hang; return fail(ctx, g) }
-	var failing, hanging error
-	var all sync.WaitGroup
-	all.Go(func() { failing = signalledInTime(ctx, h, "renewals fail", fail) })
-	all.Go(func() { hanging = signalledInTime(ctx, h, "renewals hang", deaf) })
-	all.Wait()
-	return errors.Join(failing, hanging)
-}
+// minLifetime is how long after its request a grant is certain to last. It allows for clock
+// drift by the same margin as a lease deadline.
+func minLifetime(ttl time.Duration) time.Duration { return ttl - ttl/100 - 2*time.Millisecond }
 
-var (
-	errLate = errors.New("a contender was granted the lock before the holder's context ended")
-	errBusy = fmt.Errorf("%w, as no timer of this process went off in time", errLate)
-)
-
-// signalledInTime fails when the signal is late three times in a row: once may be the fault of a
-// machine that has too much to do.
-func signalledInTime(ctx context.Context, h Harness, when string, renew func(context.Context, piton.Grant) (piton.Grant, error)) error {
-	var err error
-	for range 3 {
-		if err = lossRound(ctx, h, renew); !errors.Is(err, errLate) {
-			break
+// awaitExpiry polls until a grant, confirmed at the given time, has expired. It fails if the
+// grant outlives its TTL by more than tolerance.
+func (s *scenario) awaitExpiry(confirmed time.Time, ttl, tolerance time.Duration, hasExpired func() bool) {
+	latest := confirmed.Add(ttl)
+	if s.DoubleTTL {
+		latest = latest.Add(ttl)
+	}
+	var overdue time.Duration
+	s.pollAround(confirmed.Add(ttl), "the grant to expire", func() bool {
+		sent := time.Now()
+		if hasExpired() {
+			return true
 		}
-	}
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("when %s: %w", when, err)
-}
-
-// lossRound lets a lease end whose renewals do not succeed. A contender asks all
-// the time; when it is granted the lock, the holder's context has to have ended.
-func lossRound(ctx context.Context, h Harness, renew func(context.Context, piton.Grant) (piton.Grant, error)) error {
-	c, done, err := h.clients(ctx, 2)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ttl := max(2*h.TTL, 600*time.Millisecond)
-	holder, err := piton.New(tap{Coordinator: c[0], renew: renew}, piton.WithTTL(ttl))
-	if err != nil {
-		return err
-	}
-	lease, err := holder.Acquire(ctx, h.name("lost"))
-	if err != nil {
-		return err
-	}
-	trusted := lease.Until()
-	// Goes off between the trusted end and the end at the coordinator, 1 % of the
-	// TTL and 2 ms apart, unless the machine is too busy to tell anything.
-	var timely atomic.Bool
-	control := time.AfterFunc(time.Until(trusted)+ttl/200+time.Millisecond, func() { timely.Store(true) })
-	defer control.Stop()
-	contender := request(lease.Fence().Lock)
-	var taken piton.Grant
-	err = until(ctx, "a grant to a contender", func() (bool, error) {
-		var err error
-		taken, err = c[1].Acquire(ctx, contender)
-		if errors.Is(err, piton.ErrHeld) {
-			return false, nil
+		if sent.After(latest) {
+			// A long gap between polls means that this process or the server was
+			// stalled, so only a normal interval counts against the coordinator.
+			overdue += min(sent.Sub(latest), pollInterval)
+			latest = sent
 		}
-		return true, err
+		if overdue > tolerance {
+			s.fatalf("the lock is still held %v after a grant of %v", sent.Sub(confirmed), ttl)
+		}
+		return false
 	})
-	early, inTime, ended := time.Until(trusted), timely.Load(), lease.Context().Err() != nil
-	switch {
-	case err != nil:
-		return err
-	case early > 0:
-		return fmt.Errorf("a contender was granted the lock %v before the end of the holder's trusted time", early)
-	case !ended && inTime:
-		return errLate
-	case !ended:
-		return errBusy
-	}
-	if err := lease.Err(); !errors.Is(err, piton.ErrLost) {
-		return fmt.Errorf("the lease ended with: %w", err)
-	}
-	err = wantLost("release of the lost lease", lease.Release(ctx), piton.ReasonTaken)
-	return errors.Join(err, holder.Close(ctx), c[1].Release(ctx, taken))
 }
 
-func lostIsFinal(ctx context.Context, h Harness) error {
-	c, done, err := h.clients(ctx, 1)
-	if err != nil {
-		return err
-	}
-	defer done()
-	var broken atomic.Bool
-	broken.Store(true)
-	t := tap{Coordinator: c[0]}
-	t.renew = func(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-		if broken.Load() {
-			return piton.Grant{}, errLost
-		}
-		return c[0].Renew(ctx, g)
-	}
-	l, err := piton.New(t, piton.WithTTL(h.TTL))
-	if err != nil {
-		return err
-	}
-	lock := h.name("final")
-	lease, err := l.Acquire(ctx, lock)
-	if err != nil {
-		return err
-	}
-	select {
-	case <-lease.Done():
-	case <-ctx.Done():
-		return errors.New("the loss was never signalled")
-	}
-	lost := lease.Err()
-	broken.Store(false)
-	pass(ctx, h.TTL)
-	next, err := l.Acquire(ctx, lock)
-	if err != nil {
-		return err
-	}
-	if lease.Err() != lost || next.Token() <= lease.Token() {
-		return fmt.Errorf("the lost lease is %w, the next token %d after %d", lease.Err(), next.Token(), lease.Token())
-	}
-	if err := wantLost("release of the lost lease", lease.Release(ctx), piton.ReasonExpired, piton.ReasonRenewal, piton.ReasonTaken); err != nil {
-		return err
-	}
-	if err := next.Err(); err != nil {
-		return fmt.Errorf("after that, the next lease: %w", err)
-	}
-	return errors.Join(next.Release(ctx), l.Close(ctx))
-}
+// expiresAfterTTL abandons a grant of n times the harness's TTL while another client contends.
+func expiresAfterTTL(n time.Duration) scenarioFunc {
+	return func(s *scenario) {
+		crashed, c := s.newClient(), s.newClient()
+		lock, ttl := s.newLockName(), n*s.TTL
 
-func releaseAfterWork(ctx context.Context, h Harness) error {
-	c, done, err := h.clients(ctx, 2)
-	if err != nil {
-		return err
-	}
-	defer done()
-	for what, end := range map[string]func(*piton.Locker, context.CancelFunc){
-		"the caller's context ended": func(_ *piton.Locker, cancel context.CancelFunc) { cancel() },
-		"the Locker was closed": func(l *piton.Locker, _ context.CancelFunc) {
-			go func() { _ = l.Close(ctx) }() // Do is what is looked at
-		},
-	} {
-		l, err := piton.New(c[0])
-		if err != nil {
-			return err
+		var g, next piton.Grant
+		sent := time.Now()
+		s.within(sent, minLifetime(ttl), func() { g = s.acquire("acquire", crashed, newRequest(lock, ttl)) })
+		confirmed := time.Now()
+		if g.TTL < ttl-50*time.Millisecond {
+			s.fatalf("got TTL %v, requested %v", g.TTL, ttl)
 		}
-		lock := h.name("work")
-		work, cancel := context.WithCancel(ctx)
-		defer cancel()
-		err = l.Do(work, lock, func(ctx context.Context, lease *piton.Lease) error {
-			end(l, cancel)
-			<-ctx.Done()
-			for range 10 { // rolling back
-				if err := wantHolder(context.WithoutCancel(ctx), c[1], lock, piton.Grant{Fence: lease.Fence()}); err != nil {
-					return fmt.Errorf("when %s, in the work: %w", what, err)
-				}
-				pass(context.WithoutCancel(ctx), 5*time.Millisecond)
+		if _, ok := c.(piton.Inspector); ok {
+			if held, ok := s.inspect(c, lock); ok && (held.Remaining <= 0 || held.Remaining > ttl) {
+				s.fatalf("get: %v remaining of a TTL of %v", held.Remaining, ttl)
 			}
-			return nil
+		}
+
+		contender := newRequest(lock, longTTL)
+		reportsRemaining := false
+		s.awaitExpiry(confirmed, ttl, time.Second, func() bool {
+			var held *piton.HeldError
+			switch next, held = s.tryAcquire(c, contender); {
+			case held == nil:
+				return true
+			case held.Remaining > ttl:
+				s.fatalf("%v remaining of a TTL of %v", held.Remaining, ttl)
+			case held.Remaining <= 0 && reportsRemaining:
+				// A waiter would back off just as the lock becomes free.
+				s.fatalf("the remaining time dropped to %v, which means unknown", held.Remaining)
+			}
+			reportsRemaining = held.Remaining > 0
+			return false
 		})
-		if err != nil {
-			return err
+		if lifetime := time.Since(sent); lifetime < minLifetime(g.TTL) {
+			s.fatalf("a grant of %v expired after only %v", g.TTL, lifetime)
 		}
-		if err := wantHolder(ctx, c[1], lock, piton.Grant{}); err != nil {
-			return fmt.Errorf("when %s, after the work: %w", what, err)
-		}
+		s.release(c, next)
 	}
-	return nil
 }
 
-func nothingLeft(ctx context.Context, h Harness) error {
-	const names = 200
-	prefix := h.name("left")
-	before := runtime.NumGoroutine()
-	err := func() error {
-		l, done, err := h.lockers(ctx, 2)
-		if err != nil {
-			return err
-		}
-		defer done()
-		living, err := l[0].Acquire(ctx, prefix+"/living")
-		if err != nil {
-			return err
-		}
-		for n := range names {
-			lock := fmt.Sprintf("%s/%d", prefix, n)
-			lease, err := l[n%2].Acquire(ctx, lock)
-			if err != nil {
-				return err
-			}
-			waiting := make(chan error, 1)
-			if n%10 == 0 { // with a waiter, which subscribes
-				go func() {
-					waiting <- l[1-n%2].Do(ctx, lock, func(context.Context, *piton.Lease) error { return nil })
-				}()
-				pass(ctx, 5*time.Millisecond)
-			} else {
-				waiting <- nil
-			}
-			if err := errors.Join(lease.Release(ctx), <-waiting); err != nil {
-				return err
-			}
-		}
-		if _, err := l[1].TryAcquire(ctx, living.Fence().Lock); !errors.Is(err, piton.ErrHeld) {
-			return fmt.Errorf("a lease that lived meanwhile was collected, too: another one got %v", err)
-		}
-		return living.Release(ctx)
-	}()
-	if err != nil {
-		return err
-	}
-	err = until(ctx, fmt.Sprintf("the end of all goroutines: %d before", before), func() (bool, error) {
-		return runtime.NumGoroutine() <= before, nil
+func repeatedAcquireRestartsTTL(s *scenario) {
+	c, other := s.newClient(), s.newClient()
+	r := newRequest(s.newLockName(), s.TTL)
+
+	var g piton.Grant
+	var repeated time.Time
+	s.within(time.Now(), minLifetime(s.TTL), func() {
+		g = s.acquire("acquire", c, r)
+		s.sleep(s.TTL / 2)
+		repeated = time.Now()
+		s.wantSameGrant("repeated acquire", s.acquire("repeated acquire", other, r), g)
 	})
-	if err != nil {
-		return err
+	s.within(repeated, minLifetime(s.TTL), func() {
+		s.poll("the original TTL to pass", func() bool {
+			passed := time.Since(repeated) >= s.TTL*2/3
+			_, err := other.Acquire(s.ctx, newRequest(r.Lock, longTTL))
+			s.wantHeldBy("a contender during the restarted TTL", other, err, g)
+			return passed
+		})
+	})
+}
+
+func renewDoesNotRevive(s *scenario) {
+	c, other := s.newClient(), s.newClient()
+	lock := s.newLockName()
+	var g piton.Grant
+	s.within(time.Now(), minLifetime(s.TTL), func() {
+		g = s.acquire("acquire", c, newRequest(lock, s.TTL))
+		s.renew("renew", c, g)
+	})
+	if s.DoubleTTL {
+		s.awaitExpiry(time.Now(), s.TTL, s.ExpiryDelay, func() bool { return s.isFree(c, lock) })
+	} else {
+		// No polling: the coordinator must refuse even if it has not noticed the expiry yet.
+		s.sleep(s.TTL + 50*time.Millisecond)
 	}
-	left, err := h.Leftovers(ctx, prefix)
-	switch {
-	case err != nil:
-		return fmt.Errorf("counting what is left: %w", err)
-	case left > 0:
-		return fmt.Errorf("%d names used once left %d for ever", names, left)
+
+	_, err := c.Renew(s.ctx, g)
+	s.wantLost("renew an expired grant", err, piton.ReasonExpired, 0)
+	s.wantFree("after renewing an expired grant", other, lock)
+	if err := c.Release(s.ctx, g); err != nil {
+		s.wantLost("release an expired grant", err, piton.ReasonExpired, 0)
 	}
-	return nil
+
+	next := s.acquire("acquire after expiry", other, newRequest(lock, longTTL))
+	_, err = c.Renew(s.ctx, g)
+	s.wantLost("renew after a takeover", err, piton.ReasonTaken, next.Token)
+	s.wantLost("release after a takeover", c.Release(s.ctx, g), piton.ReasonTaken, next.Token)
+	s.release(other, next)
+}
+
+func refusedRenewDoesNotExtend(s *scenario) {
+	c := s.newClient()
+	lock, ttl := s.newLockName(), 3*s.TTL
+	var confirmed time.Time
+	s.within(time.Now(), minLifetime(ttl), func() {
+		g := s.acquire("acquire", c, newRequest(lock, ttl))
+		confirmed = time.Now()
+		s.sleep(ttl / 2) // so that even an extension by the original TTL exceeds ExpiryDelay
+		for _, w := range forge(g) {
+			w.grant.TTL = longTTL
+			_, err := c.Renew(s.ctx, w.grant)
+			s.wantLost("renew with "+w.what, err, w.reason, w.by)
+		}
+	})
+	s.sleep(time.Until(confirmed.Add(ttl)))
+	s.awaitExpiry(confirmed, ttl, s.ExpiryDelay, func() bool { return s.isFree(c, lock) })
+}
+
+func renewResetsHeartbeatAge(s *scenario) {
+	const gap, precision = 50 * time.Millisecond, 5 * time.Millisecond
+	c := s.newClient()
+	require[piton.Inspector](s, c)
+	g := s.acquire("acquire", c, newRequest(s.newLockName(), longTTL))
+	s.sleep(gap)
+	sent := time.Now()
+	s.renew("renew", c, g)
+	s.sleep(gap)
+
+	held, _ := s.inspect(c, g.Lock)
+	age, minAge, maxAge := held.HeartbeatAge, gap-precision, time.Since(sent)+precision
+	if age%time.Second == 0 { // the coordinator may round up to seconds
+		maxAge += time.Second
+	}
+	if age != 0 && (age < minAge || age > maxAge) {
+		s.fatalf("got heartbeat age %v, want %v to %v, or 0 for unknown", age, minAge, maxAge)
+	}
+	s.release(c, g)
 }

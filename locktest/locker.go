@@ -1,243 +1,198 @@
 package locktest
 
+// This file checks a coordinator through a piton.Locker.
+
 import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/pprof"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pitonlock/piton"
 )
 
-// storage is a guard in memory, for the laws of leases; guardtest has those of guards.
-type storage struct {
-	mu    sync.Mutex
-	marks map[string]piton.Fence
+// memoryGuard is a minimal guard for a single lock.
+type memoryGuard struct {
+	mu   sync.Mutex
+	mark piton.Fence
 }
 
-func (s *storage) Seal(_ context.Context, f piton.Fence) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.marks == nil {
-		s.marks = map[string]piton.Fence{}
+func (g *memoryGuard) Seal(_ context.Context, f piton.Fence) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if f.Token <= g.mark.Token && f != g.mark {
+		return &piton.StaleError{Fence: f, Mark: g.mark}
 	}
-	if mark := s.marks[f.Lock]; f.Token <= mark.Token && f != mark {
-		return &piton.StaleError{Fence: f, Mark: mark}
-	}
-	s.marks[f.Lock] = f
+	g.mark = f
 	return nil
 }
 
-func (s *storage) mark(lock string) piton.Fence {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.marks[lock]
-}
-
-// tap sits between a Locker and a coordinator; a nil hook passes calls on. It
-// hides the optional interfaces.
-type tap struct {
-	piton.Coordinator
-	acquire func(ctx context.Context, r piton.Request) (piton.Grant, error)
-	renew   func(ctx context.Context, g piton.Grant) (piton.Grant, error)
-}
-
-func (t tap) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	if t.acquire != nil {
-		return t.acquire(ctx, r)
+func (s *scenario) wantSealed(g *memoryGuard, lease *piton.Lease) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.mark != lease.Fence() {
+		s.fatalf("acquired %v, but a guard has recorded %v", lease.Fence(), g.mark)
 	}
-	return t.Coordinator.Acquire(ctx, r)
 }
 
-func (t tap) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-	if t.renew != nil {
-		return t.renew(ctx, g)
-	}
-	return t.Coordinator.Renew(ctx, g)
+func (s *scenario) acquireLease(what string, l *piton.Locker, lock string) *piton.Lease {
+	lease, err := l.Acquire(s.ctx, lock)
+	s.must(what, err)
+	return lease
 }
 
-var errLost = errors.New("the answer was lost")
-
-// lockers is a Locker for each client.
-func (h Harness) lockers(ctx context.Context, n int, opts ...piton.Option) (l []*piton.Locker, done func(), err error) {
-	c, closeAll, err := h.clients(ctx, n)
-	if err != nil {
-		return nil, nil, err
+// newLockerPair returns two Lockers with separate clients.
+func (s *scenario) newLockerPair(guards ...piton.Guard) [2]*piton.Locker {
+	return [2]*piton.Locker{
+		s.newLocker(s.newClient(), longTTL, guards...),
+		s.newLocker(s.newClient(), longTTL, guards...),
 	}
-	for _, c := range c {
-		locker, err := piton.New(c, opts...)
-		if err != nil {
-			closeAll()
-			return nil, nil, err
+}
+
+func noWork(context.Context, *piton.Lease) error { return nil }
+
+func mutualExclusion(s *scenario) {
+	const clients, workersPerClient, rounds = 4, 2, 8
+	var holders, lastToken atomic.Int64
+	work := func(_ context.Context, lease *piton.Lease) error {
+		defer holders.Add(-1)
+		if n := holders.Add(1); n > 1 {
+			return fmt.Errorf("%d holders at once", n)
 		}
-		l = append(l, locker)
-	}
-	return l, func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel() // a law that failed may have leases left, whose end is not waited for
-		for _, l := range l {
-			_ = l.Close(ctx)
+		token := int64(lease.Token())
+		if previous := lastToken.Swap(token); token <= previous {
+			return fmt.Errorf("token %d follows token %d", token, previous)
 		}
-		closeAll()
-	}, nil
-}
+		<-time.After(time.Millisecond) // give a second holder time to show up
+		return nil
+	}
 
-func sealedBeforeUse(ctx context.Context, h Harness) error {
-	first, second := &storage{}, &storage{}
-	l, done, err := h.lockers(ctx, 2, piton.WithGuards(first, second))
-	if err != nil {
-		return err
+	// The Lockers share an owner label, which must not make them the same holder.
+	var lockers []*piton.Locker
+	for range clients {
+		lockers = append(lockers, s.newLocker(s.newClient(), longTTL))
 	}
-	defer done()
-	lock := h.name("sealed")
-	for n := range 6 {
-		lease, err := l[n%2].Acquire(ctx, lock)
-		if err != nil {
-			return err
-		}
-		for _, s := range []*storage{first, second} {
-			if mark := s.mark(lock); mark != lease.Fence() {
-				return fmt.Errorf("Acquire returned %v while a guard had recorded %v", lease.Fence(), mark)
+	lock := s.newLockName()
+	errs := make([]error, clients*workersPerClient)
+	var wg sync.WaitGroup
+	for i := range errs {
+		wg.Go(func() {
+			for round := 0; round < rounds && errs[i] == nil; round++ {
+				errs[i] = lockers[i%clients].Do(s.ctx, lock, work)
 			}
-		}
-		if err := lease.Release(ctx); err != nil {
-			return err
-		}
+		})
 	}
-	return nil
+	wg.Wait()
+	s.must("under contention", errors.Join(errs...))
+	for _, l := range lockers {
+		s.must("close", l.Close(s.ctx))
+	}
 }
 
-func tokenHeals(ctx context.Context, h Harness) error {
-	if h.Wipe == nil {
-		return fmt.Errorf("%w: the harness has no Forget", ErrNotChecked)
+func sealedBeforeUse(s *scenario) {
+	var first, second memoryGuard
+	lockers, lock := s.newLockerPair(&first, &second), s.newLockName()
+	for i := range 6 {
+		lease := s.acquireLease("acquire", lockers[i%2], lock)
+		s.wantSealed(&first, lease)
+		s.wantSealed(&second, lease)
+		s.must("release", lease.Release(s.ctx))
 	}
-	s := &storage{}
-	l, done, err := h.lockers(ctx, 2, piton.WithGuards(s))
-	if err != nil {
-		return err
-	}
-	defer done()
-	lock := h.name("heals")
-	old, err := l[0].Acquire(ctx, lock)
-	if err != nil {
-		return err
-	}
-	// Far above any counter and any clock: nothing but the storage knows it.
-	high := piton.Fence{Lock: lock, Token: old.Token() + 1<<45, Holder: random(16)}
-	if err := s.Seal(ctx, high); err != nil {
-		return err
-	}
-	for round := range 2 {
-		if err := h.Wipe(ctx); err != nil {
-			return fmt.Errorf("forget: %w", err)
-		}
-		next, err := l[1].Acquire(ctx, lock)
-		if err != nil {
-			return fmt.Errorf("after the loss of memory: %w", err)
-		}
-		if next.Token() <= high.Token || s.mark(lock) != next.Fence() {
-			return fmt.Errorf("round %d: token %d, mark %v; the storage had seen %d", round, next.Token(), s.mark(lock), high.Token)
-		}
-		if err := s.Seal(ctx, old.Fence()); !errors.Is(err, piton.ErrStale) {
-			return fmt.Errorf("the old holder's seal: %w", err)
-		}
-		high = next.Fence()
-		if err := next.Release(ctx); err != nil {
-			return err
-		}
-	}
-	_ = old.Release(ctx) // its grant was forgotten
-	return nil
 }
 
-func unknownIsNotNo(ctx context.Context, h Harness) error {
-	c, done, err := h.clients(ctx, 2)
-	if err != nil {
-		return err
+func tokenHeals(s *scenario) {
+	if s.Wipe == nil {
+		s.fatalf("%w: Harness.Wipe is nil", ErrNotChecked)
 	}
-	defer done()
-	// The reply to the first attempt of each acquisition is lost.
-	holders := map[string]bool{}
-	lossy := tap{Coordinator: c[0]}
-	lossy.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
-		g, err := c[0].Acquire(ctx, r)
-		if !holders[r.Holder] {
-			holders[r.Holder] = true
-			return piton.Grant{}, errLost
+	var guard memoryGuard
+	lockers, lock := s.newLockerPair(&guard), s.newLockName()
+	old := s.acquireLease("acquire", lockers[0], lock)
+
+	// This token is above any counter or clock, so it can only be learned from the guard.
+	mark := piton.Fence{Lock: lock, Token: old.Token() + 1<<45, Holder: randomID()}
+	s.must("seal", guard.Seal(s.ctx, mark))
+	for range 2 {
+		s.must("wipe", s.Wipe(s.ctx))
+		lease := s.acquireLease("acquire after data loss", lockers[1], lock)
+		s.wantGreater("after data loss", lease.Token(), mark.Token)
+		s.wantSealed(&guard, lease)
+		if err := guard.Seal(s.ctx, old.Fence()); !errors.Is(err, piton.ErrStale) {
+			s.fatalf("seal by the old holder: got %v, want ErrStale", err)
 		}
-		return g, err
+		mark = lease.Fence()
+		s.must("release", lease.Release(s.ctx))
 	}
-	l, err := piton.New(lossy)
-	if err != nil {
-		return err
-	}
-	lock := h.name("unknown")
-	for n, take := range []func(context.Context, string) (*piton.Lease, error){l.Acquire, l.TryAcquire} {
-		lease, err := take(ctx, lock)
-		if err != nil {
-			return fmt.Errorf("the reply was lost, the lock is free for others: %w", err)
-		}
-		if len(holders) != n+1 {
-			return fmt.Errorf("%d holder ids for %d acquisitions", len(holders), n+1)
-		}
-		if err := lease.Release(ctx); err != nil {
-			return err
-		}
-	}
-	if err := l.Close(ctx); err != nil {
-		return err
-	}
-	return noReplyAtAll(ctx, h, c[0], c[1])
+	_ = old.Release(s.ctx) // its grant was wiped
 }
 
-// noReplyAtAll lets callers give up whose every attempt is granted without a word.
-func noReplyAtAll(ctx context.Context, h Harness, c, contender piton.Coordinator) error {
-	law := make(chan struct{})
-	defer close(law)
-	const long = time.Minute // only a clean-up ends such a grant within the law's time
-	for _, lost := range []struct {
-		how  string
-		ttl  time.Duration
-		call func(context.Context)
-	}{
-		{"fail", long, func(context.Context) {}},
-		{"hang until their context ends", long, func(ctx context.Context) { <-ctx.Done() }},
-		{"hang without heeding their context", h.TTL, func(context.Context) { <-law }},
+func releaseAfterWork(s *scenario) {
+	c, observer := s.newClient(), s.newClient()
+	for cause, interrupt := range map[string]func(*piton.Locker, context.CancelFunc){
+		"cancellation": func(_ *piton.Locker, cancel context.CancelFunc) { cancel() },
+		"Close":        func(l *piton.Locker, _ context.CancelFunc) { go l.Close(s.ctx) },
 	} {
-		silent := tap{Coordinator: c}
-		silent.acquire = func(ctx context.Context, r piton.Request) (piton.Grant, error) {
-			if _, err := c.Acquire(context.WithoutCancel(ctx), r); err != nil {
-				return piton.Grant{}, err
+		locker, lock := s.newLocker(c, longTTL), s.newLockName()
+		ctx, cancel := context.WithCancel(s.ctx)
+		s.cleanup(cancel)
+		err := locker.Do(ctx, lock, func(ctx context.Context, lease *piton.Lease) error {
+			interrupt(locker, cancel)
+			<-ctx.Done()
+			for range 10 {
+				s.wantHolder("during rollback after "+cause, observer, lease.Fence())
+				s.sleep(5 * time.Millisecond)
 			}
-			lost.call(ctx)
-			return piton.Grant{}, errLost
-		}
-		l, err := piton.New(silent, piton.WithTTL(lost.ttl))
-		if err != nil {
-			return err
-		}
-		locks := []string{h.name("unknown")}
-		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-		_, err = l.Acquire(short, locks[0])
-		cancel()
-		if err == nil || errors.Is(err, piton.ErrHeld) {
-			return fmt.Errorf("when attempts %s: %v; want the outage or the caller's end", lost.how, err)
-		}
-		if lost.how == "fail" {
-			locks = append(locks, h.name("unknown"))
-			if _, err := l.TryAcquire(ctx, locks[1]); !errors.Is(err, piton.ErrUnavailable) || errors.Is(err, piton.ErrHeld) {
-				return fmt.Errorf("when attempts %s, not waiting: %v; want ErrUnavailable", lost.how, err)
-			}
-		}
-		if err := l.Close(ctx); err != nil { // waits for the clean-up
-			return err
-		}
-		for _, lock := range locks {
-			if err := wantHolder(ctx, contender, lock, piton.Grant{}); err != nil {
-				return fmt.Errorf("when attempts %s, after the clean-up: %w", lost.how, err)
-			}
-		}
+			return nil
+		})
+		s.must("work interrupted by "+cause, err)
+		s.wantFree("after work interrupted by "+cause, observer, lock)
 	}
-	return nil
+}
+
+func nothingLeft(s *scenario) {
+	const names = 200
+	prefix := s.newLockName()
+
+	// New goroutines inherit profiler labels, which tells ours from those of parallel tests.
+	label := randomID()
+	pprof.Do(s.ctx, pprof.Labels("locktest", label), func(context.Context) {
+		s.useNamesOnce(prefix, names)
+		s.runCleanups()
+	})
+	s.poll("the goroutines of closed clients to exit", func() bool {
+		var profile strings.Builder
+		s.must("list goroutines", pprof.Lookup("goroutine").WriteTo(&profile, 1))
+		return !strings.Contains(profile.String(), label)
+	})
+
+	n, err := s.Leftovers(s.ctx, prefix)
+	s.must("count leftovers", err)
+	if n > 0 {
+		s.fatalf("%d single-use names left %d permanent keys or rows", names, n)
+	}
+}
+
+// useNamesOnce acquires and releases n locks while another one stays held.
+func (s *scenario) useNamesOnce(prefix string, n int) {
+	lockers := s.newLockerPair()
+	held := s.acquireLease("acquire", lockers[0], prefix+"/held")
+	for i := range n {
+		lock := fmt.Sprintf("%s/%d", prefix, i)
+		lease := s.acquireLease("acquire", lockers[i%2], lock)
+		var waiter sync.WaitGroup
+		var waiterErr error
+		if i%10 == 0 { // a waiter's subscription can leak too
+			waiter.Go(func() { waiterErr = lockers[1-i%2].Do(s.ctx, lock, noWork) })
+			s.sleep(5 * time.Millisecond)
+		}
+		s.must("release", lease.Release(s.ctx))
+		waiter.Wait()
+		s.must("waiter", waiterErr)
+	}
+	_, err := lockers[1].TryAcquire(s.ctx, held.Fence().Lock)
+	s.wantHeld("acquire a held lock after cleanup", err)
+	s.must("release", held.Release(s.ctx))
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pitonlock/piton"
@@ -15,9 +16,11 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-// broken is a coordinator with a mistake: hooks replace single steps.
-type broken struct {
+// buggy is a coordinator whose methods can be replaced by hooks.
+type buggy struct {
 	*memlock.Coordinator
+	mu sync.Mutex // serializes the hooks, some of which have state
+
 	acquire func(ctx context.Context, r piton.Request) (piton.Grant, error)
 	renew   func(ctx context.Context, g piton.Grant) (piton.Grant, error)
 	release func(ctx context.Context, g piton.Grant) error
@@ -28,35 +31,41 @@ type broken struct {
 	breaks  func(ctx context.Context, lock string, token piton.Token) (bool, error)
 }
 
-func (b *broken) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+func (b *buggy) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
 	if b.acquire != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
 		return b.acquire(ctx, r)
 	}
 	return b.Coordinator.Acquire(ctx, r)
 }
 
-func (b *broken) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
+func (b *buggy) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 	if b.renew != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
 		return b.renew(ctx, g)
 	}
 	return b.Coordinator.Renew(ctx, g)
 }
 
-func (b *broken) Release(ctx context.Context, g piton.Grant) error {
+func (b *buggy) Release(ctx context.Context, g piton.Grant) error {
 	if b.release != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
 		return b.release(ctx, g)
 	}
 	return b.Coordinator.Release(ctx, g)
 }
 
-func (b *broken) Watch(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
+func (b *buggy) Watch(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
 	if b.watch != nil {
 		return b.watch(ctx, lock)
 	}
 	return b.Coordinator.Watch(ctx, lock)
 }
 
-func (b *broken) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
+func (b *buggy) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
 	if b.batch != nil {
 		return b.batch(ctx, grants)
 	}
@@ -67,48 +76,29 @@ func (b *broken) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.R
 	return results
 }
 
-func (b *broken) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
+func (b *buggy) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
 	if b.list != nil {
 		return b.list(ctx, prefix, limit)
 	}
 	return b.Coordinator.List(ctx, prefix, limit)
 }
 
-func (b *broken) Get(ctx context.Context, lock string) (piton.Held, bool, error) {
+func (b *buggy) Get(ctx context.Context, lock string) (piton.Held, bool, error) {
 	if b.get != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
 		return b.get(ctx, lock)
 	}
 	return b.Coordinator.Get(ctx, lock)
 }
 
-func (b *broken) Break(ctx context.Context, lock string, token piton.Token) (bool, error) {
+func (b *buggy) Break(ctx context.Context, lock string, token piton.Token) (bool, error) {
 	if b.breaks != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
 		return b.breaks(ctx, lock, token)
 	}
 	return b.Coordinator.Break(ctx, lock, token)
-}
-
-// leaks ends the goroutines that a mistake leaves behind.
-var leaks leaked
-
-type leaked struct {
-	mu  sync.Mutex
-	all []chan struct{}
-}
-
-func (l *leaked) add(c chan struct{}) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all = append(l.all, c)
-}
-
-func (l *leaked) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range l.all {
-		close(c)
-	}
-	l.all = nil
 }
 
 func harness(c piton.Coordinator) locktest.Harness {
@@ -120,103 +110,145 @@ func harness(c piton.Coordinator) locktest.Harness {
 	}
 }
 
-// Each law finds the mistakes that it is there for, and says what they are.
-func TestLawsFindMistakes(t *testing.T) {
-	for _, m := range mistakes {
-		t.Run(m.law+": "+m.mistake, func(t *testing.T) {
-			if m.law == "NothingLeft" {
-				defer leaks.end()
-			} else {
-				t.Parallel() // nothing else counts goroutines
-			}
-			c := memlock.New()
-			b := &broken{Coordinator: c}
-			m.spoil(b, c)
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			defer cancel()
-			err := locktest.CheckGuarantee(ctx, law(t, m.law), harness(b)).Err
-			if err == nil {
-				t.Fatal("the law is said to be kept")
-			}
-			if !strings.Contains(err.Error(), m.says) {
-				t.Errorf("got: %v; want it to say %q", err, m.says)
-			}
+// inBubble runs f in synthetic time, then lets the timers of failed scenarios run out.
+func inBubble(t *testing.T, f func(t *testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		f(t)
+		time.Sleep(time.Hour)
+	})
+}
+
+func check(t *testing.T, name string, h locktest.Harness) locktest.Result {
+	t.Helper()
+	for _, g := range locktest.Guarantees {
+		if g.Name == name {
+			return locktest.CheckGuarantee(t.Context(), g, h)
+		}
+	}
+	t.Fatalf("unknown guarantee %s", name)
+	return locktest.Result{}
+}
+
+// wantError checks that err contains want, or is nil if want is empty.
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %v, want %q", err, want)
+	}
+}
+
+func TestSuiteFindsBugs(t *testing.T) {
+	for _, bug := range bugs {
+		t.Run(bug.guarantee+" "+bug.name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := &buggy{Coordinator: memlock.New()}
+				bug.inject(b, b.Coordinator)
+				wantError(t, check(t, bug.guarantee, harness(b)).Err, bug.want)
+			})
 		})
 	}
 }
 
-func law(t *testing.T, name string) locktest.Guarantee {
-	t.Helper()
-	for _, law := range locktest.Guarantees {
-		if law.Name == name {
-			return law
+func TestEveryGuaranteeCatchesABug(t *testing.T) {
+	covered := map[string]bool{
+		"SealedBeforeUse":      true, // no driver can break it; see the root package's tests
+		"FirstComeFirstServed": true, // see TestSuiteFindsQueueBugs
+	}
+	for _, bug := range bugs {
+		covered[bug.guarantee] = true
+	}
+	for _, g := range locktest.Guarantees {
+		if !covered[g.Name] || g.Text == "" {
+			t.Errorf("%s needs a description and a bug that it catches", g.Name)
 		}
 	}
-	t.Fatalf("there is no law %s", name)
-	return locktest.Guarantee{}
 }
 
-// plain is a coordinator that offers no more than it has to, and can forget.
-type plain struct {
+// slow delays every Acquire by more than the harness's TTL.
+type slow struct{ *memlock.Coordinator }
+
+func (s slow) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+	g, err := s.Coordinator.Acquire(ctx, r)
+	<-time.After(150 * time.Millisecond)
+	return g, err
+}
+
+func TestSlowCoordinatorPasses(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		h := harness(slow{memlock.New()})
+		h.Wipe = nil
+		for _, r := range locktest.Check(t.Context(), h) {
+			if !errors.Is(r.Err, locktest.ErrNotChecked) {
+				wantError(t, r.Err, "")
+			}
+		}
+	})
+}
+
+// minimal implements none of the optional interfaces.
+type minimal struct {
 	atomic.Pointer[memlock.Coordinator]
 }
 
-func (p *plain) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+func (p *minimal) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
 	return p.Load().Acquire(ctx, r)
 }
 
-func (p *plain) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
+func (p *minimal) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 	return p.Load().Renew(ctx, g)
 }
 
-func (p *plain) Release(ctx context.Context, g piton.Grant) error { return p.Load().Release(ctx, g) }
+func (p *minimal) Release(ctx context.Context, g piton.Grant) error { return p.Load().Release(ctx, g) }
 
 func TestOptionalInterfacesAreOptional(t *testing.T) {
-	p := &plain{}
-	p.Store(memlock.New())
-	h := harness(p)
-	h.Wipe = func(context.Context) error { p.Store(memlock.New()); return nil }
-	locktest.Run(t, h)
+	inBubble(t, func(t *testing.T) {
+		p := &minimal{}
+		p.Store(memlock.New())
+		h := harness(p)
+		h.Wipe = func(context.Context) error { p.Store(memlock.New()); return nil }
+		for _, r := range locktest.Check(t.Context(), h) {
+			name := r.Guarantee.Name
+			optional := name == "FirstComeFirstServed" || name == "WakeUp"
+			if r.Err != nil || r.NotApplicable != optional {
+				t.Errorf("%s: error %v, NotApplicable %v", name, r.Err, r.NotApplicable)
+			}
+		}
+	})
 }
 
-func TestWhatIsLeftIsReported(t *testing.T) {
+func TestLeftoversAreReported(t *testing.T) {
 	h := harness(memlock.New())
 	for _, test := range []struct {
-		left int
-		err  error
-		want string
+		count int
+		err   error
+		want  string
 	}{
 		{0, nil, ""},
-		{1, nil, "left 1 for ever"},
+		{1, nil, "left 1 permanent"},
 		{0, io.ErrUnexpectedEOF, "unexpected EOF"},
 	} {
-		h.Leftovers = func(context.Context, string) (int, error) { return test.left, test.err }
-		err := locktest.CheckGuarantee(t.Context(), law(t, "NothingLeft"), h).Err
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%d, %v: got %v; want %q", test.left, test.err, err, test.want)
-		}
+		h.Leftovers = func(context.Context, string) (int, error) { return test.count, test.err }
+		wantError(t, check(t, "NothingLeft", h).Err, test.want)
 	}
 }
 
-// Without Forget, as on servers that others use, one law is not shown.
-func TestWithoutForget(t *testing.T) {
-	h := harness(memlock.New())
-	h.Wipe = nil
-	for _, r := range locktest.Check(t.Context(), h) {
-		switch {
-		case r.Took < 0 || r.Guarantee.Name == "":
-			t.Errorf("%+v", r)
-		case r.Guarantee.Name == "TokenHeals":
-			if !errors.Is(r.Err, locktest.ErrNotChecked) {
-				t.Errorf("%s: %v; want ErrNotShown", r.Guarantee.Name, r.Err)
+func TestOnlyTokenHealsNeedsWipe(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		h := harness(memlock.New())
+		h.Wipe = nil
+		for _, r := range locktest.Check(t.Context(), h) {
+			var want error
+			if r.Guarantee.Name == "TokenHeals" {
+				want = locktest.ErrNotChecked
 			}
-		case r.Err != nil:
-			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
+			if !errors.Is(r.Err, want) || r.Took < 0 || r.Guarantee.Name == "" {
+				t.Errorf("got %+v, want error %v", r, want)
+			}
 		}
-	}
+	})
 }
 
-func TestCheckNeedsAWholeHarness(t *testing.T) {
+func TestHarnessErrorsAreReported(t *testing.T) {
 	for _, r := range locktest.Check(t.Context(), locktest.Harness{}) {
 		if r.Err == nil || !strings.Contains(r.Err.Error(), "incomplete") {
 			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
@@ -227,32 +259,6 @@ func TestCheckNeedsAWholeHarness(t *testing.T) {
 	for _, r := range locktest.Check(t.Context(), h) {
 		if !errors.Is(r.Err, io.ErrUnexpectedEOF) {
 			t.Errorf("%s: %v", r.Guarantee.Name, r.Err)
-		}
-	}
-}
-
-// A coordinator with the required methods alone has no queue and wakes nobody up.
-func TestWhatIsNotOfferedIsNotPromised(t *testing.T) {
-	h := harness(memlock.New())
-	plain := struct{ piton.Coordinator }{memlock.New()}
-	h.New = func(context.Context) (piton.Coordinator, error) { return plain, nil }
-	for name, want := range map[string]bool{"FirstComeFirstServed": true, "WakeUp": true, "ReleaseOnlyOwn": false} {
-		if r := locktest.CheckGuarantee(t.Context(), law(t, name), h); r.Err != nil || r.NotApplicable != want {
-			t.Errorf("%s: %v, not promised: %v", name, r.Err, r.NotApplicable)
-		}
-	}
-}
-
-// Every law is there for a mistake that somebody can make.
-func TestEveryLawHasAMistake(t *testing.T) {
-	for _, law := range locktest.Guarantees {
-		found := law.Name == "SealedBeforeUse" // kept by piton itself, see its tests
-		for _, m := range mistakes {
-			found = found || m.law == law.Name
-		}
-		found = found || law.Name == "FirstComeFirstServed" // TestQueuesThatAreUnfair
-		if !found || law.Text == "" {
-			t.Errorf("no mistake shows that %s is checked", law.Name)
 		}
 	}
 }

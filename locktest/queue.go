@@ -1,7 +1,8 @@
 package locktest
 
+// This file checks the optional interfaces for waiting: piton.Waiter and piton.Queuer.
+
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -9,204 +10,183 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// firstComeFirstServed holds for coordinators with a queue of their own.
-func firstComeFirstServed(ctx context.Context, h Harness) error {
-	c, done, err := h.clients(ctx, 1)
-	if err != nil {
-		return err
+func watchersAreNotified(s *scenario) {
+	c := s.newClient()
+	waiter := require[piton.Waiter](s, s.newClient())
+	lock := s.newLockName()
+	var watchers []<-chan struct{}
+	var stops []func()
+	for range 3 {
+		hints, stop, err := waiter.Watch(s.ctx, lock)
+		s.must("watch", err)
+		s.cleanup(stop)
+		watchers, stops = append(watchers, hints), append(stops, stop)
 	}
-	defer done()
-	if _, ok := c[0].(piton.Queuer); !ok {
-		return errNotPromised // whoever asks first after the end is next
-	}
-	for _, part := range []struct {
-		name  string
-		check func(context.Context, Harness) error
-	}{
-		{"in order", servedInOrder},
-		{"a frozen waiter", frozenWaiter},
-		{"a crashed holder", crashWithWaiters},
-	} {
-		if err := part.check(ctx, h); err != nil {
-			return fmt.Errorf("%s: %w", part.name, err)
-		}
-	}
-	return nil
-}
-
-// place is a waiter in the queue of a lock.
-type place struct {
-	queuer piton.Queuer
-	client piton.Coordinator
-	r      piton.Request
-	looks  <-chan time.Duration
-	stop   func()
-}
-
-// held takes the lock by the first of n+1 clients and queues the others in order.
-func held(ctx context.Context, h Harness, n int, ttl time.Duration) (first piton.Coordinator, g piton.Grant, places []*place, done func(), err error) {
-	c, closeAll, err := h.clients(ctx, n+1)
-	if err != nil {
-		return nil, piton.Grant{}, nil, nil, err
-	}
-	done = func() {
-		for _, p := range places {
-			p.stop()
-		}
-		closeAll()
-	}
-	r := request(h.name("queue"))
-	r.TTL = ttl
-	g, err = take(ctx, c[0], r)
-	for i := 1; err == nil && i <= n; i++ {
-		p := &place{queuer: c[i].(piton.Queuer), client: c[i], r: request(r.Lock)}
-		p.looks, p.stop, err = p.queuer.Turns(ctx, r.Lock, p.r.Holder)
-		if err != nil {
-			err = fmt.Errorf("turns: %w", err)
-			break
-		}
-		places = append(places, p)
-		_, err = p.queuer.Queue(ctx, p.r)
-		err = wantHeld(fmt.Sprintf("waiter %d at its arrival", i), err, g.Token)
-	}
-	if err != nil {
-		done()
-	}
-	return c[0], g, places, done, err
-}
-
-// turn waits until p is told that its turn has come and takes the grant.
-func (p *place) turn(ctx context.Context, what string, after piton.Grant) (piton.Grant, error) {
-	for {
-		look, err := p.told(ctx, what)
-		if err != nil {
-			return piton.Grant{}, err
-		}
-		if look <= 0 {
-			break
-		}
-	}
-	g, err := p.queuer.Queue(ctx, p.r)
-	switch {
-	case err != nil:
-		return g, fmt.Errorf("%s was told that its turn had come: %w", what, err)
-	case g.Token <= after.Token:
-		return g, fmt.Errorf("%s: token %d after %d", what, g.Token, after.Token)
-	}
-	return g, checkGrant(g, p.r)
-}
-
-func (p *place) told(ctx context.Context, what string) (time.Duration, error) {
-	select {
-	case look := <-p.looks:
-		return look, nil
-	case <-ctx.Done():
-		return 0, fmt.Errorf("%s was not told", what)
-	}
-}
-
-// wantWaiting demands that p, whose turn has not come, is not served.
-func (p *place) wantWaiting(ctx context.Context, what string) error {
-	_, err := p.queuer.Queue(ctx, p.r)
-	return wantHeld(what, err, 0)
-}
-
-func servedInOrder(ctx context.Context, h Harness) error {
-	first, g, p, done, err := held(ctx, h, 4, time.Minute)
-	if err != nil {
-		return err
-	}
-	defer done()
-	if err := first.Release(ctx, g); err != nil {
-		return err
-	}
-	_, err = first.Acquire(ctx, request(g.Lock))
-	if err := errors.Join(wantHeld("a late-comer after the release", err, 0), p[3].wantWaiting(ctx, "the last after the release")); err != nil {
-		return err
-	}
-	second, err := p[0].turn(ctx, "the first", g)
-	if err != nil {
-		return err
-	}
-	// The next gives up, the one behind it goes away.
-	giveUp := piton.Grant{Fence: piton.Fence{Lock: g.Lock, Holder: p[1].r.Holder}}
-	if err := p[1].client.Release(ctx, giveUp); err != nil && !errors.Is(err, piton.ErrLost) {
-		return fmt.Errorf("giving up a place: %w", err)
-	}
-	p[2].stop()
-	_ = h.Close(p[2].client)
-	if err := p[0].client.Release(ctx, second); err != nil {
-		return err
-	}
-	// Who went away may count as there until the coordinator has noticed.
-	third, err := p[3].served(ctx, "the last", second)
-	if err != nil {
-		return err
-	}
-	return p[3].client.Release(ctx, third)
-}
-
-// served asks when told, and when the lease in between can be over, until the turn has come.
-func (p *place) served(ctx context.Context, what string, after piton.Grant) (piton.Grant, error) {
-	look, err := p.told(ctx, what)
-	for err == nil {
-		pass(ctx, look)
-		var g piton.Grant
-		g, err = p.queuer.Queue(ctx, p.r)
-		if err == nil {
-			if g.Token <= after.Token {
-				err = fmt.Errorf("%s: token %d after %d", what, g.Token, after.Token)
+	wantNotified := func(when string, end func(piton.Coordinator, piton.Grant)) {
+		g := s.acquire("acquire", c, newRequest(lock, longTTL))
+		for _, hints := range watchers {
+			select {
+			case <-hints: // left over from the previous round
+			default:
 			}
-			return g, err
 		}
-		err = wantHeld(what, err, 0)
-		var h *piton.HeldError
-		if err == nil && errors.As(err, &h) {
-			look = h.Remaining
-		}
-		look = max(look, time.Millisecond)
-		if ctx.Err() != nil {
-			return piton.Grant{}, fmt.Errorf("%s was not served", what)
+		end(c, g)
+		for i, hints := range watchers {
+			receive(s, hints, fmt.Sprintf("%s, watcher %d", when, i))
 		}
 	}
-	return piton.Grant{}, err
+	wantNotified("after a release", s.release)
+	wantNotified("after a second release", s.release)
+	stops[0]()
+	stops[0]()
+	watchers = watchers[1:]
+	wantNotified("after another watcher stopped", s.release)
+	wantNotified("after a break", s.breakOrRelease)
 }
 
-func frozenWaiter(ctx context.Context, h Harness) error {
-	first, g, p, done, err := held(ctx, h, 2, time.Minute)
-	if err != nil {
-		return err
-	}
-	defer done()
-	if err := first.Release(ctx, g); err != nil {
-		return err
-	}
-	next, err := p[1].served(ctx, "the one behind it", g)
-	if err != nil {
-		return err
-	}
-	return errors.Join(p[0].wantWaiting(ctx, "the frozen one, awake again"), p[1].client.Release(ctx, next))
+type queueClient interface {
+	piton.Coordinator
+	piton.Queuer
 }
 
-func crashWithWaiters(ctx context.Context, h Harness) error {
-	_, g, p, done, err := held(ctx, h, 2, h.TTL)
-	if err != nil {
-		return err
-	}
-	defer done()
-	// The last looks first when the lease is over, which must not serve it.
-	err = until(ctx, "the turn of the first after a crash", func() (bool, error) {
-		if err := p[1].wantWaiting(ctx, "the last after the crash"); err != nil {
-			return false, err
+// A waiter has its own client and subscription. It acts only when the scenario drives it, so
+// an ignored waiter behaves like a frozen process.
+type waiter struct {
+	name       string
+	client     queueClient
+	request    piton.Request
+	hints      <-chan time.Duration
+	disconnect func()
+}
+
+// newQueue acquires a new lock with the given TTL and queues n waiters for it.
+func (s *scenario) newQueue(n int, ttl time.Duration) (holder queueClient, g piton.Grant, waiters []waiter) {
+	holder = require[queueClient](s, s.newClient())
+	lock := s.newLockName()
+	for i := range n {
+		c, closeClient := s.newClosableClient()
+		client, r := require[queueClient](s, c), newRequest(lock, longTTL)
+		hints, stop, err := client.Turns(s.ctx, lock, r.Holder)
+		s.must("subscribe", err)
+		s.cleanup(stop)
+		disconnect := func() {
+			stop()
+			closeClient()
 		}
-		return len(p[0].looks) > 0, nil
+		waiters = append(waiters, waiter{fmt.Sprint("waiter ", i+1), client, r, hints, disconnect})
+	}
+	s.within(time.Now(), minLifetime(ttl), func() {
+		g = s.acquire("acquire", holder, newRequest(lock, ttl))
+		for _, w := range waiters {
+			_, err := w.client.Queue(s.ctx, w.request)
+			s.wantHeldBy(w.name+" on arrival", w.client, err, g)
+		}
 	})
-	if err != nil {
-		return err
+	return holder, g, waiters
+}
+
+// wantWaiting checks that w is refused because it is not its turn.
+func (s *scenario) wantWaiting(w waiter, when string) *piton.HeldError {
+	_, err := w.client.Queue(s.ctx, w.request)
+	return s.wantHeld(w.name+" "+when, err)
+}
+
+// claimTurn waits until w is notified of its turn. Its next request must be granted.
+func (s *scenario) claimTurn(w waiter, previous piton.Grant) piton.Grant {
+	s.poll("the turn of "+w.name, func() bool { return receive(s, w.hints, w.name) <= 0 })
+	g, err := w.client.Queue(s.ctx, w.request)
+	s.must(w.name+" on its turn", err)
+	s.wantGrant(w.name, g, w.request)
+	s.wantGreater(w.name, g.Token, previous.Token)
+	return g
+}
+
+// awaitGrant waits until w gets any notification, then polls until w is granted the lock.
+func (s *scenario) awaitGrant(w waiter, previous piton.Grant) (g piton.Grant) {
+	receive(s, w.hints, w.name)
+	var err error
+	s.poll(w.name+" to get the lock", func() bool {
+		g, err = w.client.Queue(s.ctx, w.request)
+		return !errors.Is(err, piton.ErrHeld)
+	})
+	s.must(w.name, err)
+	s.wantGreater(w.name, g.Token, previous.Token)
+	return g
+}
+
+// wantClaimTimeouts checks that n skipped waiters each had their time to claim the lock.
+func (s *scenario) wantClaimTimeouts(released time.Time, n int) {
+	if took := time.Since(released); took < time.Duration(n)*minLifetime(s.ClaimTimeout) {
+		s.fatalf("%d waiters were skipped after only %v, want %v each", n, took, s.ClaimTimeout)
 	}
-	next, err := p[0].turn(ctx, "the first", g)
-	if err != nil {
-		return err
+}
+
+func waitersAreServedInOrder(s *scenario) {
+	holder, g, waiters := s.newQueue(3, longTTL)
+	s.wantWaiting(waiters[0], "polling again") // must not cost it its position
+	for i, end := range []func(piton.Coordinator, piton.Grant){s.release, s.breakOrRelease} {
+		s.within(time.Now(), minLifetime(s.ClaimTimeout), func() {
+			end(holder, g)
+			_, err := holder.Acquire(s.ctx, newRequest(g.Lock, longTTL))
+			s.wantHeld("a newcomer while others wait", err)
+			s.wantWaiting(waiters[2], "out of turn")
+			holder, g = waiters[i].client, s.claimTurn(waiters[i], g)
+		})
+		s.wantWaiting(waiters[i+1], "after moving up")
 	}
-	return p[0].client.Release(ctx, next)
+	s.release(holder, g)
+	s.release(waiters[2].client, s.claimTurn(waiters[2], g))
+}
+
+func departedWaitersAreSkipped(s *scenario) {
+	holder, g, waiters := s.newQueue(3, longTTL)
+	canceled, disconnected, last := waiters[0], waiters[1], waiters[2]
+	err := canceled.client.Release(s.ctx, anyGrant(g.Lock, canceled.request.Holder))
+	if !errors.Is(err, piton.ErrLost) {
+		s.must("leave the queue", err)
+	}
+	disconnected.disconnect()
+	s.release(holder, g)
+	// The coordinator may not notice the disconnect before the claim timeout.
+	s.release(last.client, s.awaitGrant(last, g))
+}
+
+func frozenWaiterIsSkipped(s *scenario) {
+	holder, g, waiters := s.newQueue(2, longTTL)
+	released := time.Now()
+	s.release(holder, g)
+	next := s.awaitGrant(waiters[1], g)
+	s.wantClaimTimeouts(released, 1)
+	s.wantWaiting(waiters[0], "after it was skipped")
+	s.release(waiters[1].client, next)
+}
+
+// The second waiter normally skips a frozen first one. Here both are frozen, as on a dead host.
+func twoFrozenWaitersAreSkipped(s *scenario) {
+	holder, g, _ := s.newQueue(2, longTTL)
+	locker := s.newLocker(s.newClient(), longTTL)
+	released := time.Now()
+	s.release(holder, g)
+	s.must("acquire behind two frozen waiters", locker.Do(s.ctx, g.Lock, noWork))
+	s.wantClaimTimeouts(released, 2)
+	if took := time.Since(released); took > eventTimeout {
+		s.fatalf("two frozen waiters blocked the lock for %v", took)
+	}
+}
+
+// The second waiter is the first to notice the expiry, which must not win it the lock.
+func expiryServesFirstWaiter(s *scenario) {
+	lastSeenHeld := time.Now() // the first waiter's claim timeout starts no earlier
+	_, g, waiters := s.newQueue(2, s.TTL)
+	s.poll("waiter 1 to be notified of the expiry", func() bool {
+		s.within(lastSeenHeld, minLifetime(s.ClaimTimeout), func() {
+			sent := time.Now()
+			if s.wantWaiting(waiters[1], "after the holder crashed").Token == g.Token {
+				lastSeenHeld = sent
+			}
+		})
+		return len(waiters[0].hints) > 0
+	})
+	s.within(lastSeenHeld, minLifetime(s.ClaimTimeout), func() { g = s.claimTurn(waiters[0], g) })
+	s.release(waiters[0].client, g)
 }

@@ -3,136 +3,130 @@ package locktest_test
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/locktest"
 	"github.com/pitonlock/piton/memlock"
 )
 
-// line is a coordinator with a queue, and perhaps a mistake.
-type line struct {
+// queuer adds a queue, with an optional bug, to memlock.
+type queuer struct {
 	*memlock.Coordinator
-	mistake string
+	bug string
 
 	mu      sync.Mutex
 	waiting map[string][]string           // holders by lock
-	looks   map[string]chan time.Duration // by holder
+	hints   map[string]chan time.Duration // by holder
 }
 
-const claim = 50 * time.Millisecond
-
-func newLine(mistake string) *line {
-	return &line{Coordinator: memlock.New(), mistake: mistake, waiting: map[string][]string{}, looks: map[string]chan time.Duration{}}
+func newQueuer(bug string) *queuer {
+	return &queuer{Coordinator: memlock.New(), bug: bug, waiting: map[string][]string{}, hints: map[string]chan time.Duration{}}
 }
 
-func (l *line) Turns(_ context.Context, _, holder string) (<-chan time.Duration, func(), error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.looks[holder] = make(chan time.Duration, 1)
-	return l.looks[holder], func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.looks, holder)
+func (q *queuer) Turns(_ context.Context, _, holder string) (<-chan time.Duration, func(), error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.hints[holder] = make(chan time.Duration, 1)
+	return q.hints[holder], func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		delete(q.hints, holder)
 	}, nil
 }
 
-func (l *line) tell(holder string, look time.Duration) bool {
-	looks := l.looks[holder]
-	if looks == nil {
+func (q *queuer) notify(holder string, delay time.Duration) bool {
+	hints := q.hints[holder]
+	if hints == nil {
 		return false
 	}
 	select {
-	case earlier := <-looks:
-		look = min(look, earlier)
+	case earlier := <-hints:
+		delay = min(delay, earlier)
 	default:
 	}
-	looks <- look
+	hints <- delay
 	return true
 }
 
-// offer grants a free lock to the next, unless that is me.
-func (l *line) offer(lock, me string) {
-	for len(l.waiting[lock]) > 0 && l.mistake != "release only frees" {
+// offer grants a free lock to the next waiter, unless that is the caller.
+func (q *queuer) offer(lock, caller string) {
+	claim := time.Second
+	if q.bug == "skips waiters early" {
+		claim /= 2
+	}
+	for len(q.waiting[lock]) > 0 && q.bug != "ignores the queue" {
 		at := 0
-		if l.mistake == "last come, first served" {
-			at = len(l.waiting[lock]) - 1
+		if q.bug == "last come, first served" {
+			at = len(q.waiting[lock]) - 1
 		}
-		next := l.waiting[lock][at]
-		l.waiting[lock] = slices.Delete(l.waiting[lock], at, at+1)
-		if next == me {
+		next := q.waiting[lock][at]
+		q.waiting[lock] = slices.Delete(q.waiting[lock], at, at+1)
+		if next == caller {
 			return
 		}
-		if l.tell(next, 0) {
-			_, _ = l.Coordinator.Acquire(context.Background(), piton.Request{Lock: lock, Holder: next, TTL: claim})
-			if rest := l.waiting[lock]; len(rest) > 0 && l.mistake != "nobody watches the next" {
-				l.tell(rest[0], claim)
+		if q.notify(next, 0) {
+			_, _ = q.Coordinator.Acquire(context.Background(), piton.Request{Lock: lock, Holder: next, TTL: claim})
+			if rest := q.waiting[lock]; len(rest) > 0 && q.bug != "does not notify the second waiter" {
+				q.notify(rest[0], claim)
 			}
 			return
 		}
 	}
 }
 
-func (l *line) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if _, held, _ := l.Get(ctx, r.Lock); !held && l.mistake != "who looks first after a crash is served" {
-		l.offer(r.Lock, r.Holder)
+func (q *queuer) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if _, held, _ := q.Get(ctx, r.Lock); !held && q.bug != "ignores the queue after expiry" {
+		q.offer(r.Lock, r.Holder)
 	}
-	return l.Coordinator.Acquire(ctx, r)
+	return q.Coordinator.Acquire(ctx, r)
 }
 
-func (l *line) Queue(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	g, err := l.Acquire(ctx, r)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil && !slices.Contains(l.waiting[r.Lock], r.Holder) {
-		l.waiting[r.Lock] = append(l.waiting[r.Lock], r.Holder)
+func (q *queuer) Queue(ctx context.Context, r piton.Request) (piton.Grant, error) {
+	g, err := q.Acquire(ctx, r)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err != nil && !slices.Contains(q.waiting[r.Lock], r.Holder) {
+		q.waiting[r.Lock] = append(q.waiting[r.Lock], r.Holder)
 	}
 	return g, err
 }
 
-func (l *line) Release(ctx context.Context, g piton.Grant) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if g.Token == 0 && l.mistake != "nobody can give up" {
-		l.waiting[g.Lock] = slices.DeleteFunc(l.waiting[g.Lock], func(h string) bool { return h == g.Holder })
+func (q *queuer) Release(ctx context.Context, g piton.Grant) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if g.Token == 0 && q.bug != "keeps canceled waiters" {
+		q.waiting[g.Lock] = slices.DeleteFunc(q.waiting[g.Lock], func(h string) bool { return h == g.Holder })
 	}
-	err := l.Coordinator.Release(ctx, g)
+	err := q.Coordinator.Release(ctx, g)
 	if err == nil {
-		l.offer(g.Lock, "")
+		q.offer(g.Lock, "")
 	}
 	return err
 }
 
-func TestAFairQueue(t *testing.T) {
-	if err := locktest.CheckGuarantee(t.Context(), law(t, "FirstComeFirstServed"), harness(newLine(""))).Err; err != nil {
-		t.Error(err)
-	}
+func TestFairQueuePasses(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		wantError(t, check(t, "FirstComeFirstServed", harness(newQueuer(""))).Err, "")
+	})
 }
 
-func TestQueuesThatAreUnfair(t *testing.T) {
-	for mistake, says := range map[string]string{
-		"last come, first served":                 "the last after the release: done",
-		"release only frees":                      "a late-comer after the release: done",
-		"nobody watches the next":                 "the one behind it was not told",
-		"nobody can give up":                      "",
-		"who looks first after a crash is served": "the last after the crash: done",
+func TestSuiteFindsQueueBugs(t *testing.T) {
+	for bug, want := range map[string]string{
+		"last come, first served":           "waiter 3 out of turn: succeeded",
+		"ignores the queue":                 "a newcomer while others wait: succeeded",
+		"does not notify the second waiter": "waiter 2 was not notified",
+		"keeps canceled waiters":            "waiter 3 was not notified",
+		"ignores the queue after expiry":    "waiter 2 after the holder crashed: succeeded",
+		"skips waiters early":               "2 waiters were skipped after only",
 	} {
-		t.Run(mistake, func(t *testing.T) {
-			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			defer cancel()
-			err := locktest.CheckGuarantee(ctx, law(t, "FirstComeFirstServed"), harness(newLine(mistake))).Err
-			if err == nil {
-				t.Fatal("the law is said to be kept")
-			}
-			if !strings.Contains(err.Error(), says) {
-				t.Errorf("got: %v; want it to say %q", err, says)
-			}
+		t.Run(bug, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				wantError(t, check(t, "FirstComeFirstServed", harness(newQueuer(bug))).Err, want)
+			})
 		})
 	}
 }
