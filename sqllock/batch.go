@@ -12,25 +12,25 @@ import (
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
 
-// RenewBatch implements [piton.BatchRenewer]: one statement. When
-// some were not renewed they are looked at one by one, on MySQL and MariaDB all of them.
+// RenewBatch implements [piton.BatchRenewer] with a single statement. Grants that the statement
+// does not confirm are retried one by one to find out why.
 func (c *Coordinator) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
 	results := make([]piton.RenewResult, len(grants))
 	if len(grants) == 0 {
 		return results
 	}
 	sent := time.Now()
-	renew := c.renewInStatement
+	renew := c.renewBatchJSON
 	if c.dialect == MySQL {
-		renew = c.renewCounted
+		renew = c.renewBatchMySQL
 	}
 	renewed, err := renew(ctx, grants)
 	for i, g := range grants {
 		switch {
 		case err != nil:
-			results[i].Err = c.explain("renew", g.Lock, err)
+			results[i].Err = opError("renew", g.Lock, err)
 		case renewed[i]:
-			results[i].Grant = c.granted(g.Fence, g.TTL, sent)
+			results[i].Grant = c.newGrant(g.Fence, g.TTL, sent)
 		default:
 			results[i].Grant, results[i].Err = c.Renew(ctx, g)
 		}
@@ -38,16 +38,16 @@ func (c *Coordinator) RenewBatch(ctx context.Context, grants []piton.Grant) []pi
 	return results
 }
 
-// renewable says that a grant may be renewed with others.
-func (c *Coordinator) renewable(g piton.Grant) bool {
-	return checkGrant(g) == nil && (c.strict == nil || !over(g))
+func (c *Coordinator) isRenewable(g piton.Grant) bool {
+	return validateGrant(g) == nil && !c.isPastDeadline(g)
 }
 
-// unescaped undoes the two escapes beyond ASCII that encoding/json makes: PostgreSQL reads
-// none in a database whose encoding is SQL_ASCII, and one such name would fail the whole batch.
-var unescaped = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
+// jsonUnescaper undoes the only two non-ASCII escapes that encoding/json emits. A SQL_ASCII
+// PostgreSQL database rejects them, so one such lock name would fail the whole batch.
+var jsonUnescaper = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
 
-func (c *Coordinator) renewInStatement(ctx context.Context, grants []piton.Grant) (renewed []bool, err error) {
+// renewBatchJSON reports which grants it renewed, on PostgreSQL and SQLite.
+func (c *Coordinator) renewBatchJSON(ctx context.Context, grants []piton.Grant) (renewed []bool, err error) {
 	type entry struct {
 		Name   string `json:"name"`
 		Token  int64  `json:"token"`
@@ -56,7 +56,7 @@ func (c *Coordinator) renewInStatement(ctx context.Context, grants []piton.Grant
 	}
 	entries := make([]entry, 0, len(grants))
 	for _, g := range grants {
-		if c.renewable(g) {
+		if c.isRenewable(g) {
 			entries = append(entries, entry{g.Lock, int64(g.Token), g.Holder, g.TTL.Microseconds()})
 		}
 	}
@@ -64,7 +64,7 @@ func (c *Coordinator) renewInStatement(ctx context.Context, grants []piton.Grant
 	if err != nil {
 		return nil, err
 	}
-	rows, err := c.query(ctx, "renew-batch", unescaped.Replace(string(text)))
+	rows, err := c.query(ctx, "renew-batch", jsonUnescaper.Replace(string(text)))
 	if err != nil {
 		return nil, err
 	}
@@ -84,29 +84,28 @@ func (c *Coordinator) renewInStatement(ctx context.Context, grants []piton.Grant
 	return renewed, rows.Err()
 }
 
-// renewCounted says only whether all were renewed: MySQL tells how many rows it
-// changed, not which. The rows are named in order, so that two batches do not wait
-// for one another.
-func (c *Coordinator) renewCounted(ctx context.Context, grants []piton.Grant) (renewed []bool, err error) {
+// renewBatchMySQL confirms either all grants or none, because MySQL only returns a row count.
+// It sorts the rows so that concurrent batches do not deadlock.
+func (c *Coordinator) renewBatchMySQL(ctx context.Context, grants []piton.Grant) (renewed []bool, err error) {
 	sorted := slices.Clone(grants)
 	slices.SortFunc(sorted, func(a, b piton.Grant) int { return cmp.Compare(a.Lock, b.Lock) })
 	sorted = slices.CompactFunc(sorted, func(a, b piton.Grant) bool { return a.Lock == b.Lock })
 	rows := make([]string, 0, len(sorted))
 	args := make([]any, 0, 4*len(sorted))
 	for _, g := range sorted {
-		if c.renewable(g) {
+		if c.isRenewable(g) {
 			rows = append(rows, "SELECT ? AS name, ? AS token, ? AS holder, ? AS micros")
-			args = append(args, c.name(g.Lock), int64(g.Token), c.name(g.Holder), g.TTL.Microseconds())
+			args = append(args, []byte(g.Lock), int64(g.Token), []byte(g.Holder), g.TTL.Microseconds())
 		}
 	}
 	renewed = make([]bool, len(grants))
 	if len(rows) == 0 {
 		return renewed, nil
 	}
-	text := strings.Replace(c.sql["renew-batch"].text, "%s", strings.Join(rows, " UNION ALL "), 1)
+	text := strings.Replace(c.statements["renew-batch"].text, "%s", strings.Join(rows, " UNION ALL "), 1)
 	result, err := c.db.ExecContext(ctx, text, args...)
 	const safeUpdates = 1175
-	if sqlerr.MySQL(err) == safeUpdates { // a setting that takes no joins
+	if sqlerr.MySQL(err) == safeUpdates { // sql_safe_updates forbids the join
 		return renewed, nil
 	}
 	if err != nil {

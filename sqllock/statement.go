@@ -3,90 +3,97 @@ package sqllock
 import (
 	"context"
 	"database/sql"
+	_ "embed"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/pitonlock/piton/internal/sqlfile"
 )
 
-// statement is one statement with its placeholders as the driver wants them.
+var (
+	//go:embed postgres.sql
+	postgresSQL string
+	//go:embed mysql.sql
+	mysqlSQL string
+	//go:embed sqlite.sql
+	sqliteSQL string
+
+	includePattern     = regexp.MustCompile(`\{\{[a-z-]+\}\}`)
+	placeholderPattern = regexp.MustCompile(`:[1-9]`)
+)
+
+// querier is the part of *sql.DB that the coordinator uses.
+type querier interface {
+	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
+	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
+}
+
+// statement is SQL text in the driver's placeholder syntax.
 type statement struct {
-	text  string
-	order []int // which argument each ? stands for; nil: the arguments as they are
+	text     string
+	argIndex []int // the argument for each "?"; unused on PostgreSQL
 }
 
-// native takes statements with $1, $2 as they are.
-func native(texts map[string]string) map[string]statement {
-	all := map[string]statement{}
-	for name, text := range texts {
-		all[name] = statement{text: text}
+// loadStatements parses a dialect's SQL file. The MySQL and SQLite files number their placeholders
+// (:1, :2) so that an argument can be used twice; drivers need "?".
+func loadStatements(d Dialect, strict bool) map[string]statement {
+	files := map[Dialect]string{Postgres: postgresSQL, MySQL: mysqlSQL, SQLite: sqliteSQL}
+	texts := sqlfile.Named(files[d])
+	if strict {
+		rewriteForStrictExpiry(d, texts)
 	}
-	return all
-}
-
-// positional turns :1, :2 into ?, in whatever order they stand.
-func positional(texts map[string]string) map[string]statement {
-	all := map[string]statement{}
+	statements := map[string]statement{}
 	for name, text := range texts {
-		s := statement{order: []int{}}
-		for {
-			before, after, found := strings.Cut(text, ":")
-			s.text += before
-			if !found {
-				break
-			}
-			s.order = append(s.order, int(after[0]-'1'))
-			s.text += "?"
-			text = after[1:]
-		}
-		all[name] = s
+		text = includePattern.ReplaceAllStringFunc(text, func(include string) string {
+			return texts[strings.Trim(include, "{}")]
+		})
+		var argIndex []int
+		text = placeholderPattern.ReplaceAllStringFunc(text, func(placeholder string) string {
+			argIndex = append(argIndex, int(placeholder[1]-'1'))
+			return "?"
+		})
+		statements[name] = statement{text, argIndex}
 	}
-	return all
+	return statements
 }
 
-// statement returns a statement of that name and its arguments as the driver wants them.
-func (c *Coordinator) statement(name string, args []any) (string, []any) {
-	s := c.sql[name]
+// bind returns the named statement and its arguments in placeholder order.
+func (c *Coordinator) bind(name string, args []any) (string, []any) {
+	s := c.statements[name]
+	if c.dialect == Postgres {
+		return s.text, args
+	}
 	if c.dialect == SQLite {
-		args = append(slices.Clip(args), c.machine.Now(), c.machine.BootID)
+		args = append(slices.Clip(args), c.clock.Now(), c.clock.BootID)
 	}
-	return s.text, s.arrange(args)
-}
-
-func (s statement) arrange(args []any) []any {
-	if s.order == nil {
-		return args
+	bound := make([]any, len(s.argIndex))
+	for i, n := range s.argIndex {
+		bound[i] = args[n]
+		if text, ok := args[n].(string); ok && c.dialect == MySQL {
+			bound[i] = []byte(text) // compare bytes, whatever the connection's character set
+		}
 	}
-	arranged := make([]any, len(s.order))
-	for i, n := range s.order {
-		arranged[i] = args[n]
-	}
-	return arranged
+	return s.text, bound
 }
 
 func (c *Coordinator) queryRow(ctx context.Context, name string, args ...any) *sql.Row {
-	text, args := c.statement(name, args)
+	text, args := c.bind(name, args)
 	return c.db.QueryRowContext(ctx, text, args...)
 }
 
 func (c *Coordinator) query(ctx context.Context, name string, args ...any) (*sql.Rows, error) {
-	text, args := c.statement(name, args)
+	text, args := c.bind(name, args)
 	return c.db.QueryContext(ctx, text, args...)
 }
 
-// exec returns how many rows were affected.
+// exec runs the named statement and returns the number of rows affected.
 func (c *Coordinator) exec(ctx context.Context, name string, args ...any) (int64, error) {
-	text, args := c.statement(name, args)
+	text, args := c.bind(name, args)
 	result, err := c.db.ExecContext(ctx, text, args...)
 	if err != nil {
 		return 0, err
 	}
 	return result.RowsAffected()
-}
-
-// name is a lock's name, or another text, as an argument: MySQL compares bytes
-// only with bytes.
-func (c *Coordinator) name(text string) any {
-	if c.dialect == MySQL {
-		return []byte(text)
-	}
-	return text
 }

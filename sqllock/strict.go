@@ -11,46 +11,40 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Option changes a Coordinator.
-type Option func(*Coordinator)
-
-// WithStrictExpiry makes the server's clock decide nothing. A contender takes a lease
-// away from another holder only when it has seen, by its own monotonic clock, that
-// nobody renewed it for the whole of its TTL: the row's version is the same at the end.
-// So steps of the server's clock, which would end leases early or hold up others, do
-// no harm. The price is that a holder that crashed is followed up to two TTLs
-// later, counted from when the first contender looked, and longer by a client that only looks now and
-// then; and its row stays until somebody takes the lock again.
+// WithStrictExpiry makes expiry independent of the server's clock. A waiter takes over a lock only
+// after it has seen the row go unrenewed for a full TTL on its own monotonic clock.
 //
-// All clients of one database must have it, or none. SQLite has no use for it, since
-// its leases end by a clock that nobody sets; [New] refuses it there. Get and List tell
-// what the server's clock says.
+// In exchange, replacing a crashed holder takes up to two TTLs, or longer if nobody is waiting, and
+// its row stays until the lock is acquired again. Get and List still use the server's clock.
+//
+// Either all clients of a database use this option or none. [New] rejects it for SQLite.
 func WithStrictExpiry() Option {
 	return func(c *Coordinator) { c.strict = &observations{rows: map[string]observation{}} }
 }
 
-// strictly turns the statements that decide by the clock into those that don't.
-func strictly(d Dialect, texts map[string]string) {
-	clock, seen := "clock_timestamp()", "(l.version = $6::bigint AND l.token = $7::bigint)"
-	over := "l.ends <= " + clock
+// rewriteForStrictExpiry removes the clock from the statements' conditions. "Expired" becomes
+// "unchanged since the waiter observed it", and "not expired" becomes "has a holder".
+func rewriteForStrictExpiry(d Dialect, texts map[string]string) {
+	clock, unchanged := "clock_timestamp()", "(l.version = $6::bigint AND l.token = $7::bigint)"
+	expired := "l.ends <= " + clock
 	if d == MySQL {
-		clock, seen = "UTC_TIMESTAMP(6)", "(version = :6 AND token = :7)"
-		over = "ends <= " + clock
+		clock, unchanged = "UTC_TIMESTAMP(6)", "(version = :6 AND token = :7)"
+		expired = "ends <= " + clock
 	}
 	for _, name := range []string{"take", "renew", "renew-batch", "release", "break"} {
-		text := strings.ReplaceAll(texts[name], over, seen)
+		text := strings.ReplaceAll(texts[name], expired, unchanged)
 		texts[name] = strings.ReplaceAll(text, "ends > "+clock, "holder <> ''")
 	}
-	for _, name := range []string{"old", "delete-old"} { // a row that looks old may be in use
+	for _, name := range []string{"max-old-token", "delete-old"} { // a row that looks old may be in use
 		texts[name] = strings.ReplaceAll(texts[name], "WHERE ends < ", "WHERE holder = '' AND ends < ")
 	}
 }
 
-// observations are the rows of other holders as this process has seen them.
+// observations tracks how long the rows of other holders have gone unchanged.
 type observations struct {
-	mu    sync.Mutex
-	rows  map[string]observation
-	sweep int // how many rows there are when old ones are forgotten the next time
+	mu      sync.Mutex
+	rows    map[string]observation
+	sweepAt int // size of rows that triggers the next sweep
 }
 
 // observation is a row that has not changed since it was first seen.
@@ -58,17 +52,17 @@ type observation struct {
 	version int64
 	token   piton.Token
 	ttl     time.Duration
-	first   time.Time // after the answer that showed it
+	first   time.Time // taken after the response, so never before the holder's request
 	last    time.Time
 }
 
 const (
-	fewest   = 1000        // observations that are never swept
-	forgotIn = time.Minute // and a TTL, after nobody looked any more
+	minSweepSize         = 1000        // smaller maps are not swept
+	observationRetention = time.Minute // plus a TTL, since the row was last read
 )
 
-// look notes a row and says how long its lease may still last.
-func (o *observations) look(lock string, r row) (left time.Duration) {
+// observe records a row and returns how long its lease may still last.
+func (o *observations) observe(lock string, r row) (remaining time.Duration) {
 	now := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -78,13 +72,13 @@ func (o *observations) look(lock string, r row) (left time.Duration) {
 	}
 	seen.last = now
 	o.rows[lock] = seen
-	if len(o.rows) > max(o.sweep, fewest) {
+	if len(o.rows) > max(o.sweepAt, minSweepSize) {
 		for lock, seen := range o.rows {
-			if now.Sub(seen.last) > forgotIn+seen.ttl {
+			if now.Sub(seen.last) > observationRetention+seen.ttl {
 				delete(o.rows, lock)
 			}
 		}
-		o.sweep = 2 * len(o.rows)
+		o.sweepAt = 2 * len(o.rows)
 	}
 	return seen.first.Add(r.ttl).Sub(now)
 }
@@ -95,21 +89,23 @@ func (o *observations) forget(lock string) {
 	delete(o.rows, lock)
 }
 
-// A grant under strict expiry carries, as its Ref, when its own process counts it as
-// over, since the row does not tell: a renewal after that is refused, whether or not
-// others want the lock.
+// Under strict expiry the row cannot show that a lease has expired. So Grant.Ref carries the
+// deadline on this process's monotonic clock, and the client itself rejects a late renewal.
 var (
 	processStart = time.Now()
 	processID    = rand.Text()
 )
 
-func ref(sent time.Time, ttl time.Duration) string {
-	return fmt.Sprintf("%s/%d", processID, sent.Add(ttl).Sub(processStart))
+func encodeDeadline(deadline time.Time) string {
+	return fmt.Sprintf("%s/%d", processID, deadline.Sub(processStart))
 }
 
-// over says that the grant had ended when its renewal was asked for. A Ref of another
-// process says nothing.
-func over(g piton.Grant) bool {
+// isPastDeadline reports whether g has expired under strict expiry. A deadline encoded by another
+// process is ignored.
+func (c *Coordinator) isPastDeadline(g piton.Grant) bool {
+	if c.strict == nil {
+		return false
+	}
 	process, text, _ := strings.Cut(g.Ref, "/")
 	end, err := strconv.ParseInt(text, 10, 64)
 	return err == nil && process == processID && time.Since(processStart) > time.Duration(end)

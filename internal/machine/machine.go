@@ -1,9 +1,13 @@
-// Package machine is what all processes of one machine agree about: the id of its
-// present boot, and the clock that has run since then.
+// Package machine provides what the SQLite coordinator needs from the operating system: a clock
+// that all processes on the machine share, and a check that a file is safe to share.
 package machine
 
-// Machine is a machine, or what a test takes for one. This makes one.
-type Machine struct {
+// Clock is a time source shared by all processes on one machine.
+type Clock struct {
+	// BootID identifies the origin of Now. Readings with different IDs cannot be compared, so a
+	// lease recorded under another ID counts as expired.
 	BootID string
-	Now    func() int64 // ns since the boot, counting suspend (CLOCK_BOOTTIME)
+
+	// Now returns nanoseconds since the origin, including time spent suspended.
+	Now func() int64
 }

@@ -1,3 +1,5 @@
+//go:build linux && !piton_portable
+
 package machine
 
 import (
@@ -18,28 +20,28 @@ const bootIDFile = "/proc/sys/kernel/random/boot_id"
 // clockBoottime is CLOCK_BOOTTIME of linux/time.h (clock_gettime(2)).
 const clockBoottime = 7
 
-// This returns the boot id and the boot clock of the running kernel.
-func This() (Machine, error) {
+// SystemClock returns the kernel's boot clock, which cannot be set, and its boot ID.
+func SystemClock() (Clock, error) {
 	raw, err := os.ReadFile(bootIDFile)
 	id := strings.TrimSpace(string(raw))
 	if err == nil && id == "" {
-		err = errors.New("it is empty")
+		err = errors.New("empty file")
 	}
 	if err != nil {
-		return Machine{}, fmt.Errorf("the boot id cannot be read from %s: %w; want Linux with /proc mounted", bootIDFile, err)
+		return Clock{}, fmt.Errorf("read boot ID from %s: %w; mount /proc", bootIDFile, err)
 	}
 	offset, err := timeNamespaceOffset()
 	if err != nil {
-		return Machine{}, err
+		return Clock{}, err
 	}
 	if _, err := bootTime(); err != nil {
-		return Machine{}, fmt.Errorf("CLOCK_BOOTTIME cannot be read: %w", err)
+		return Clock{}, fmt.Errorf("read CLOCK_BOOTTIME: %w", err)
 	}
 	now := func() int64 {
-		ns, _ := bootTime() // it fails only where there is no such clock
+		ns, _ := bootTime() // cannot fail after the check above
 		return ns - offset
 	}
-	return Machine{BootID: id, Now: now}, nil
+	return Clock{BootID: id, Now: now}, nil
 }
 
 func bootTime() (int64, error) {
@@ -51,8 +53,8 @@ func bootTime() (int64, error) {
 	return ts.Nano(), nil
 }
 
-// timeNamespaceOffset is what this process's time namespace adds to the boot
-// clock. Without taking it off, two containers would disagree about every end.
+// timeNamespaceOffset returns the nanoseconds that this process's time namespace adds to the boot
+// clock. Subtracting them lets containers on one machine agree on expiry times.
 func timeNamespaceOffset() (int64, error) {
 	const file = "/proc/self/timens_offsets"
 	raw, err := os.ReadFile(file)
@@ -60,7 +62,7 @@ func timeNamespaceOffset() (int64, error) {
 		return 0, nil // a kernel without time namespaces
 	}
 	if err != nil {
-		return 0, fmt.Errorf("the offsets of the time namespace cannot be read: %w", err)
+		return 0, fmt.Errorf("read time namespace offsets: %w", err)
 	}
 	offset, err := parseOffset(raw)
 	if err != nil {
@@ -75,7 +77,7 @@ func parseOffset(raw []byte) (int64, error) {
 		var name string
 		var seconds, nanos int64
 		_, err := fmt.Sscan(lines.Text(), &name, &seconds, &nanos)
-		if name != "boottime" && name != "7" { // 7 is CLOCK_BOOTTIME, how the first kernels named it
+		if name != "boottime" && name != "7" { // early kernels print the clock's number
 			continue
 		}
 		if err != nil {
@@ -86,20 +88,30 @@ func parseOffset(raw []byte) (int64, error) {
 	return 0, errors.New("no line for boottime")
 }
 
-// MountedAlone tells whether a file is a mount of its own, as one that was given to a
-// container without its folder. SQLite keeps its log beside the file, where nobody else
-// sees it then.
-func MountedAlone(path string) bool {
+// CheckLocalFile returns an error if processes that open the SQLite file at path might not see
+// each other's locks.
+func CheckLocalFile(path string) error {
+	// Another machine, with its own boot clock, could open the file.
+	if fs, ok := networkFileSystem(path); ok {
+		return fmt.Errorf("%s is on a network file system (%s); use a local disk", path, fs)
+	}
+	// SQLite keeps its write-ahead log next to the file, so each container would have its own.
+	if isMountPoint(path) {
+		return fmt.Errorf("%s is mounted without its write-ahead log; mount the directory instead", path)
+	}
+	return nil
+}
+
+// isMountPoint reports whether path is listed in proc_pid_mountinfo(5).
+func isMountPoint(path string) bool {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return false
 	}
 	raw, err := os.ReadFile("/proc/self/mountinfo")
-	return err == nil && mountsAt(raw, path)
-}
-
-// mountsAt looks for a mount point in what proc_pid_mountinfo(5) describes.
-func mountsAt(raw []byte, path string) bool {
+	if err != nil {
+		return false
+	}
 	path = strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(path)
 	for line := range strings.Lines(string(raw)) {
 		if fields := strings.Fields(line); len(fields) > 4 && fields[4] == path {
@@ -109,9 +121,8 @@ func mountsAt(raw []byte, path string) bool {
 	return false
 }
 
-// OnNetwork names the network file system that path is on. There another
-// machine, with a boot clock of its own, could open the same file.
-func OnNetwork(path string) (string, bool) {
+// networkFileSystem returns the name of the network file system that holds path, if any.
+func networkFileSystem(path string) (string, bool) {
 	var fs syscall.Statfs_t
 	if syscall.Statfs(path, &fs) != nil {
 		return "", false

@@ -1,3 +1,5 @@
+//go:build linux && !piton_portable
+
 package machine
 
 import "testing"
@@ -18,16 +20,5 @@ func TestTimeNamespaceOffset(t *testing.T) {
 		if got != test.want || (err != nil) != test.fail {
 			t.Errorf("%q: %d, %v", test.file, got, err)
 		}
-	}
-}
-
-func TestThis(t *testing.T) {
-	m, err := This()
-	if err != nil || m.BootID == "" || m.Now() <= 0 {
-		t.Fatalf("%+v, %v", m, err)
-	}
-	first := m.Now()
-	if next := m.Now(); next < first {
-		t.Errorf("%d after %d", next, first)
 	}
 }

@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !unix
 
 package machine
 
@@ -7,14 +7,10 @@ import (
 	"runtime"
 )
 
-// This fails: only Linux has both a clock that counts suspend and goes on across
-// processes, and an id that changes at each boot.
-func This() (Machine, error) {
-	return Machine{}, fmt.Errorf("locks in a SQLite file need Linux for its boot clock and boot id, and this is %s; use another coordinator, such as redis or memlock", runtime.GOOS)
-}
+var errUnsupported = fmt.Errorf("SQLite locks are not supported on %s; use another coordinator", runtime.GOOS)
 
-// MountedAlone tells nothing here.
-func MountedAlone(string) bool { return false }
+// SystemClock always fails on this system.
+func SystemClock() (Clock, error) { return Clock{}, errUnsupported }
 
-// OnNetwork tells nothing here.
-func OnNetwork(string) (string, bool) { return "", false }
+// CheckLocalFile always fails on this system.
+func CheckLocalFile(string) error { return errUnsupported }

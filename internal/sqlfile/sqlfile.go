@@ -4,7 +4,7 @@ package sqlfile
 import "strings"
 
 // Named splits a file into its statements, each headed by a line "-- name: X".
-// Other comment lines are for readers and are left out.
+// Other comment lines are dropped.
 func Named(file string) map[string]string {
 	byName := map[string]string{}
 	name := ""
@@ -18,6 +18,6 @@ func Named(file string) map[string]string {
 	for name, statement := range byName {
 		byName[name] = strings.TrimSpace(statement)
 	}
-	delete(byName, "") // what stands above the first name
+	delete(byName, "") // text before the first name
 	return byName
 }

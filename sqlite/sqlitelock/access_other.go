@@ -1,9 +1,7 @@
-//go:build !linux
+//go:build !unix
 
 package sqlitelock
 
 import "errors"
 
-func createFile(path, _ string) error { return errors.New(path + ": not on this system") }
-
-func writable(string) error { return nil }
+func checkWritable(string) error { return errors.ErrUnsupported }

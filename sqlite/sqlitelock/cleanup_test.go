@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock
 
 import (
@@ -9,25 +11,31 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-func TestNothingLeftOfManyNames(t *testing.T) {
-	const names = mostRows + 3000 // for a million see internal/e2e
-	path, clock := newPath(t), new(fakeMachine)
-	clock.pass(time.Hour)
+// The documented cleanup limits.
+const (
+	maxRows   = 10_000
+	retention = 10 * time.Minute
+)
+
+func TestLongRowCountIsBounded(t *testing.T) {
+	const names = maxRows + 3000 // for a million see internal/e2e
+	path, clock := newPath(t), new(fakeClock)
+	clock.advance(time.Hour)
 	c := openWith(t, path, clock.boot("boot-1"))
-	first := take(t, c, "name-0", "h")
+	first := mustAcquire(t, c, "name-0", "h")
 	for i := range names {
-		clock.pass(time.Microsecond)
-		g := take(t, c, fmt.Sprint("name-", i), "h")
+		clock.advance(time.Microsecond)
+		g := mustAcquire(t, c, fmt.Sprint("name-", i), "h")
 		if err := c.Release(ctx, g); err != nil {
 			t.Fatal(err)
 		}
 	}
-	conn := foreign(t, path)
-	rows := number(t, conn, "SELECT count(*) FROM piton_locks")
-	if counted := number(t, conn, "SELECT locks FROM piton_floor"); counted != rows || rows > mostRows+1 {
-		t.Fatalf("%d rows, counted as %d; want at most %d", rows, counted, mostRows+1)
+	conn := otherConn(t, path)
+	rows := queryInt(t, conn, "SELECT count(*) FROM piton_locks")
+	if counted := queryInt(t, conn, "SELECT locks FROM piton_floor"); counted != rows || rows > maxRows+1 {
+		t.Fatalf("%d rows, counted as %d; want at most %d", rows, counted, maxRows+1)
 	}
-	if g := take(t, c, "name-0", "h2"); g.Token <= first.Token {
+	if g := mustAcquire(t, c, "name-0", "h2"); g.Token <= first.Token {
 		t.Fatalf("token %d after %d: the deleted row was forgotten", g.Token, first.Token)
 	}
 	if err := c.Close(); err != nil {
@@ -42,8 +50,8 @@ func TestNothingLeftOfManyNames(t *testing.T) {
 
 func TestOldFreeRowsAreCollectedAFewAtATime(t *testing.T) {
 	c, clock := openFake(t)
-	conn := foreign(t, c.path)
-	count := func() int64 { return number(t, conn, "SELECT count(*) FROM piton_locks") }
+	conn := otherConn(t, c.path)
+	count := func() int64 { return queryInt(t, conn, "SELECT count(*) FROM piton_locks") }
 	tokens := map[string]piton.Token{}
 	for i := range 20 {
 		name := fmt.Sprint("name-", i)
@@ -60,7 +68,7 @@ func TestOldFreeRowsAreCollectedAFewAtATime(t *testing.T) {
 			}
 		}
 	}
-	clock.pass(mostFreeTime - time.Second)
+	clock.advance(retention - time.Second)
 	long := request("long", "h")
 	long.TTL = 24 * time.Hour
 	if _, err := c.Acquire(ctx, long); err != nil {
@@ -69,7 +77,7 @@ func TestOldFreeRowsAreCollectedAFewAtATime(t *testing.T) {
 	if n := count(); n != 21 {
 		t.Fatalf("%d rows: young ones were collected", n)
 	}
-	clock.pass(time.Minute)
+	clock.advance(time.Minute)
 	for _, want := range []int64{21 - 8, 21 - 16, 1, 1} {
 		if _, err := c.Acquire(ctx, long); err != nil {
 			t.Fatal(err)
@@ -78,9 +86,9 @@ func TestOldFreeRowsAreCollectedAFewAtATime(t *testing.T) {
 			t.Fatalf("%d rows, want %d", n, want)
 		}
 	}
-	clock.pass(mostFreeTime)
+	clock.advance(retention)
 	for name, before := range tokens {
-		if g := take(t, c, name, "h2"); g.Token <= before {
+		if g := mustAcquire(t, c, name, "h2"); g.Token <= before {
 			t.Fatalf("%s: token %d after %d", name, g.Token, before)
 		}
 	}
@@ -89,22 +97,22 @@ func TestOldFreeRowsAreCollectedAFewAtATime(t *testing.T) {
 	}
 }
 
-func TestAnEarlierBootIsCollectedAtOnce(t *testing.T) {
-	path, clock := newPath(t), new(fakeMachine)
-	clock.pass(time.Hour)
+func TestRowsOfEarlierBootAreDeleted(t *testing.T) {
+	path, clock := newPath(t), new(fakeClock)
+	clock.advance(time.Hour)
 	before := openWith(t, path, clock.boot("boot-1"))
 	for i := range 5 {
-		take(t, before, fmt.Sprint("name-", i), "h")
+		mustAcquire(t, before, fmt.Sprint("name-", i), "h")
 	}
-	after := new(fakeMachine)
+	after := new(fakeClock)
 	c := openWith(t, path, after.boot("boot-2"))
-	take(t, c, "other", "h")
-	if n := number(t, foreign(t, path), "SELECT count(*) FROM piton_locks"); n != 1 {
+	mustAcquire(t, c, "other", "h")
+	if n := queryInt(t, otherConn(t, path), "SELECT count(*) FROM piton_locks"); n != 1 {
 		t.Fatalf("%d rows", n)
 	}
 }
 
-func TestAHugeTokenIsNoFloorForOtherLocks(t *testing.T) {
+func TestHugeTokenDoesNotRaiseFloor(t *testing.T) {
 	c, clock := openFake(t)
 	r := request("huge", "h")
 	r.Floor = piton.MaxToken - 2
@@ -112,43 +120,42 @@ func TestAHugeTokenIsNoFloorForOtherLocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clock.pass(time.Hour)
-	take(t, c, "x", "h")
-	if g := take(t, c, "y", "h"); g.Token > 10 {
+	clock.advance(time.Hour)
+	mustAcquire(t, c, "x", "h")
+	if g := mustAcquire(t, c, "y", "h"); g.Token > 10 {
 		t.Fatalf("token %d", g.Token)
 	}
-	if next := take(t, c, "huge", "h2"); next.Token != g.Token+1 {
+	if next := mustAcquire(t, c, "huge", "h2"); next.Token != g.Token+1 {
 		t.Fatalf("token %d after %d", next.Token, g.Token)
 	}
 }
 
-func TestADeletedRowDoesNotLowerTokens(t *testing.T) {
+func TestDeletedRowDoesNotLowerTokens(t *testing.T) {
 	c, _ := openFake(t)
 	var g piton.Grant
 	for i := range 5 {
-		g = take(t, c, "a", fmt.Sprint("h", i))
+		g = mustAcquire(t, c, "a", fmt.Sprint("h", i))
 		if i < 4 {
 			if err := c.Release(ctx, g); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	run(t, foreign(t, c.path), "DELETE FROM piton_locks")
+	mustExec(t, otherConn(t, c.path), "DELETE FROM piton_locks")
 	_, err := c.Renew(ctx, g)
 	wantLost(t, err, piton.ReasonExpired, 0)
 	if err := c.Release(ctx, g); err != nil {
 		t.Fatal(err)
 	}
-	if next := take(t, c, "a", "other"); next.Token <= g.Token {
+	if next := mustAcquire(t, c, "a", "other"); next.Token <= g.Token {
 		t.Fatalf("token %d after %d", next.Token, g.Token)
 	}
 }
 
-// A restored backup has forgotten tokens; what the storage has seen comes back
-// as the floor.
+// A restored backup has lost tokens. The storage's high-water mark repairs them, as the floor.
 func TestTokenHealsAfterARestoredBackup(t *testing.T) {
-	path, clock := newPath(t), new(fakeMachine)
-	clock.pass(time.Hour)
+	path, clock := newPath(t), new(fakeClock)
+	clock.advance(time.Hour)
 	c := openWith(t, path, clock.boot("boot-1"))
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
@@ -160,8 +167,8 @@ func TestTokenHealsAfterARestoredBackup(t *testing.T) {
 	c = openWith(t, path, clock.boot("boot-1"))
 	var seen piton.Grant
 	for i := range 10 {
-		seen = take(t, c, "a", fmt.Sprint("h", i))
-		clock.pass(time.Minute)
+		seen = mustAcquire(t, c, "a", fmt.Sprint("h", i))
+		clock.advance(time.Minute)
 	}
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
@@ -170,7 +177,7 @@ func TestTokenHealsAfterARestoredBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = openWith(t, path, clock.boot("boot-1"))
-	g := take(t, c, "a", "new")
+	g := mustAcquire(t, c, "a", "new")
 	if g.Token > seen.Token {
 		t.Fatalf("token %d: the backup has forgotten nothing", g.Token)
 	}

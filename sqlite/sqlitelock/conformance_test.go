@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock_test
 
 import (
@@ -13,9 +15,9 @@ import (
 	"github.com/pitonlock/piton/sqlite/sqlitelock"
 )
 
-func TestLaws(t *testing.T) {
+func TestConformance(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "locks.db")
-	keep, err := sqlitelock.Open(path) // makes the tables, and keeps the log
+	keep, err := sqlitelock.Open(path) // creates the tables and keeps the write-ahead log open
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +30,7 @@ func TestLaws(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	// With as many free rows as may be kept, every further one is too much.
+	// Fill the table to its limit, so that any additional free row counts as a leak.
 	const bound = 10_000
 	first, err := keep.Acquire(t.Context(), piton.Request{Lock: "free", Holder: "h", TTL: time.Minute})
 	if err := errors.Join(err, keep.Release(t.Context(), first)); err != nil {
@@ -46,7 +48,7 @@ func TestLaws(t *testing.T) {
 			_, err := db.ExecContext(ctx, "DELETE FROM piton_locks WHERE lock NOT LIKE 'free%'; UPDATE piton_floor SET token = 0")
 			return err
 		},
-		// Rows with a huge token, which a law demands, are kept by themselves.
+		// Rows with a huge token are kept on purpose.
 		Leftovers: func(ctx context.Context, _ string) (left int, err error) {
 			err = db.QueryRowContext(ctx, "SELECT MAX(0, COUNT(*) - ?) FROM piton_locks WHERE token < 1 << 52", bound+1).Scan(&left)
 			return left, err

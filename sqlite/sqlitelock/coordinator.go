@@ -2,15 +2,15 @@ package sqlitelock
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"os"
-	"time"
+	"slices"
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/machine"
-	sqlite3 "modernc.org/sqlite/lib"
+	"github.com/pitonlock/piton/internal/sqlerr"
+	"github.com/pitonlock/piton/sqllock"
 )
 
 var (
@@ -20,203 +20,158 @@ var (
 	_ piton.Breaker      = (*Coordinator)(nil)
 )
 
-// errNoRoom says that no token is left below MaxToken for a lock.
-var errNoRoom = errors.New("no token is left")
+var errFileReplaced = errors.New("the file was removed or replaced while open; reopen the coordinator")
 
-// Coordinator grants locks from one file. It is safe for concurrent use, by as
-// many processes and coordinators as have the file open. [Open] makes one.
+// Coordinator grants leases from one SQLite file. It is safe for concurrent use, and any number of
+// coordinators and processes may share the file.
 type Coordinator struct {
-	path    string
-	machine machine.Machine
-	file    os.FileInfo // of the file that is open
-	db      *sql.DB
-	conn    *sql.Conn
-	turn    chan struct{} // capacity 1: full while a call uses what is below
-	closed  bool
+	path string
+	file os.FileInfo // identifies the file that was opened
 
-	begin, commit, rollback  *sql.Stmt
-	get, list, take, collect *sql.Stmt
-	renew, release, breakOne *sql.Stmt
+	mu     chan struct{} // a cancelable mutex for the fields below
+	conn   *conn
+	locks  *sqllock.Coordinator // runs on conn
+	closed bool
 }
 
-// Close waits for the call in progress and closes the file. Leases are left as
-// they are and end with their TTL. Later calls fail with [piton.ErrClosed]; a
-// repeated Close is nil.
+// Open opens the SQLite file at path, which must not be a URI. It creates the directory (mode 0700),
+// the file (mode 0600) and the tables if they are missing, and enables write-ahead logging. The file
+// may contain other tables.
+//
+// If another process keeps the file locked for 10 seconds, the error wraps [piton.ErrUnavailable].
+// The caller must close the coordinator.
+func Open(path string) (*Coordinator, error) {
+	clock, err := machine.SystemClock()
+	if err != nil {
+		return nil, fmt.Errorf("sqlitelock: %w", err)
+	}
+	return open(path, clock)
+}
+
+func open(path string, clock machine.Clock) (*Coordinator, error) {
+	path, err := absolutePath(path)
+	if err != nil {
+		return nil, fmt.Errorf("sqlitelock: %w", err)
+	}
+	file, err := prepareFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("sqlitelock: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), busyTimeout)
+	defer cancel()
+	conn, err := connect(ctx, path)
+	if err != nil {
+		return nil, fileError(path, err)
+	}
+	locks := sqllock.NewEmbedded(conn, clock)
+	err = retryWhileBusy(ctx, func() error {
+		return conn.transact(ctx, func() error { return locks.Migrate(ctx) })
+	})
+	if err != nil {
+		_ = conn.close()
+		return nil, fileError(path, err)
+	}
+	return &Coordinator{path: path, file: file, mu: make(chan struct{}, 1), conn: conn, locks: locks}, nil
+}
+
+// Close waits for the call in progress and closes the file. It does not release leases. Later
+// calls fail with [piton.ErrClosed], except Close, which returns nil.
 func (c *Coordinator) Close() error {
-	c.turn <- struct{}{}
-	defer c.leave()
+	c.mu <- struct{}{}
+	defer func() { <-c.mu }()
 	if c.closed {
 		return nil
 	}
 	c.closed = true
-	var errs []error
-	for _, stmt := range []*sql.Stmt{
-		c.begin, c.commit, c.rollback, c.get, c.list, c.take, c.collect, c.renew, c.release, c.breakOne,
-	} {
-		if stmt != nil { // an open statement would keep the file and its log open
-			errs = append(errs, stmt.Close())
-		}
-	}
-	if c.conn != nil {
-		errs = append(errs, c.conn.Close())
-	}
-	return errors.Join(append(errs, c.db.Close())...)
+	return c.conn.close()
 }
 
-// Acquire makes one attempt, as [piton.Coordinator] describes it. A lock that is
-// held is found by reading alone: waiting contenders do not keep the holder
-// from renewing.
-func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	if err := validate(r); err != nil {
-		return piton.Grant{}, err
+// call runs op in a transaction with exclusive use of the connection, retrying while the file is
+// busy. On error it returns the zero T.
+func call[T any](ctx context.Context, c *Coordinator, op func() (T, error)) (T, error) {
+	var result, zero T
+	if err := ctx.Err(); err != nil {
+		return zero, fmt.Errorf("sqlitelock: %s: %w", c.path, err)
 	}
-	if err := c.read(ctx, "acquire", r.Lock, func(now int64) error { return c.refuse(r.Lock, r.Holder, now) }); err != nil {
-		return piton.Grant{}, err
+	select {
+	case c.mu <- struct{}{}:
+		defer func() { <-c.mu }()
+	case <-ctx.Done():
+		return zero, fileError(c.path, fmt.Errorf("waiting for another call: %w", ctx.Err()))
 	}
-	g := piton.Grant{Fence: piton.Fence{Lock: r.Lock, Holder: r.Holder}, TTL: r.TTL}
-	err := c.write(ctx, "acquire", r.Lock, func(now int64) error {
-		err := c.take.QueryRowContext(background,
-			sql.Named("lock", r.Lock), sql.Named("holder", r.Holder), sql.Named("owner", r.Owner),
-			sql.Named("ttl", int64(r.TTL)), sql.Named("floor", int64(r.Floor)),
-			sql.Named("now", now), sql.Named("boot", c.machine.BootID)).Scan(&g.Token)
-		switch {
-		case errors.Is(err, sql.ErrNoRows):
-			return c.refuse(r.Lock, r.Holder, now) // another was faster
-		case code(err) == sqlite3.SQLITE_CONSTRAINT:
-			return fmt.Errorf("%w for lock %q: the next would be above %d; use another name for the lock: %w", errNoRoom, r.Lock, piton.MaxToken, err)
-		case err != nil:
+	if c.closed {
+		return zero, fmt.Errorf("sqlitelock: %s: %w", c.path, piton.ErrClosed)
+	}
+	err := retryWhileBusy(ctx, func() error {
+		// Locks in an unlinked file would not exclude processes that open the path now.
+		if info, err := os.Stat(c.path); err != nil {
+			return fmt.Errorf("%w: %w", errFileReplaced, err)
+		} else if !os.SameFile(info, c.file) {
+			return errFileReplaced
+		}
+		return c.conn.transact(ctx, func() (err error) {
+			result, err = op()
 			return err
-		}
-		_, err = c.collect.ExecContext(background,
-			sql.Named("now", now), sql.Named("boot", c.machine.BootID), sql.Named("window", int64(mostFreeTime)),
-			sql.Named("most", mostRows), sql.Named("few", rowsPerCall))
-		return err
+		})
 	})
-	if err != nil {
-		return piton.Grant{}, err
-	}
-	return g, nil
-}
-
-func validate(r piton.Request) error {
-	if err := piton.ValidateLock(r.Lock); err != nil {
-		return err
-	}
 	switch {
-	case r.Holder == "":
-		return fmt.Errorf("sqlitelock: acquire of %q: the holder is empty; want a random id", r.Lock)
-	case r.TTL <= 0 || r.TTL > longestTTL:
-		return fmt.Errorf("sqlitelock: acquire of %q: the TTL is %v; want more than 0 and at most %v", r.Lock, r.TTL, longestTTL)
-	case r.Floor < 0 || r.Floor >= piton.MaxToken:
-		return fmt.Errorf("sqlitelock: acquire of %q: %w: the floor is %d; want 0 to %d", r.Lock, errNoRoom, r.Floor, piton.MaxToken-1)
+	case err == nil:
+		return result, nil
+	case sqlerr.SQLite(err) != 0, errors.Is(err, errFileReplaced):
+		return zero, fileError(c.path, err)
 	}
-	return nil
+	return zero, err // held, lost or invalid
 }
 
-// refuse returns a *piton.HeldError when another than holder has the lock.
-func (c *Coordinator) refuse(lock, holder string, now int64) error {
-	row, err := c.holding(lock, now)
-	if err != nil || row == nil || row.holder == holder {
-		return err
-	}
-	return &piton.HeldError{Lock: lock, Owner: row.Owner, Token: row.Token, Remaining: row.Remaining}
+// Acquire implements [piton.Coordinator]. See [sqllock.Coordinator.Acquire].
+func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+	return call(ctx, c, func() (piton.Grant, error) { return c.locks.Acquire(ctx, r) })
 }
 
-// Renew starts the time of exactly this grant anew, as [piton.Coordinator]
-// describes it.
+// Renew implements [piton.Coordinator].
 func (c *Coordinator) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-	err := c.write(ctx, "renew", g.Lock, func(now int64) (err error) {
-		g, err = c.renewOne(g, now)
-		return err
-	})
-	if err != nil {
-		return piton.Grant{}, err
-	}
-	return g, nil
+	return call(ctx, c, func() (piton.Grant, error) { return c.locks.Renew(ctx, g) })
 }
 
-// RenewBatch renews all grants in one transaction, for the price of one write to
-// the disk. A refusal concerns its grant alone; an outage concerns all.
+// RenewBatch implements [piton.BatchRenewer] with one flush to disk. A lost lease fails only its
+// own entry; a database error fails them all.
 func (c *Coordinator) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
-	results := make([]piton.RenewResult, len(grants))
-	if len(grants) == 0 {
-		return results
-	}
-	err := c.write(ctx, "renew", grants[0].Lock, func(now int64) error {
-		for i, g := range grants {
-			renewed, err := c.renewOne(g, now)
-			if err != nil && !errors.Is(err, piton.ErrLost) {
-				return err
+	results, err := call(ctx, c, func() ([]piton.RenewResult, error) {
+		results := c.locks.RenewBatch(ctx, grants)
+		for _, r := range results {
+			if sqlerr.SQLite(r.Err) != 0 {
+				return nil, r.Err
 			}
-			results[i] = piton.RenewResult{Grant: renewed, Err: err}
 		}
-		return nil
+		return results, nil
 	})
 	if err != nil {
-		for i := range results {
-			results[i] = piton.RenewResult{Err: err}
-		}
+		return slices.Repeat([]piton.RenewResult{{Err: err}}, len(grants))
 	}
 	return results
 }
 
-func (c *Coordinator) renewOne(g piton.Grant, now int64) (piton.Grant, error) {
-	if g.TTL <= 0 {
-		return piton.Grant{}, fmt.Errorf("TTL %v of a renewal; want more than 0", g.TTL)
-	}
-	var ttl int64
-	err := c.renew.QueryRowContext(background,
-		sql.Named("lock", g.Lock), sql.Named("token", int64(g.Token)), sql.Named("holder", g.Holder), sql.Named("ttl", int64(g.TTL)),
-		sql.Named("now", now), sql.Named("boot", c.machine.BootID)).Scan(&ttl)
-	switch {
-	case errors.Is(err, sql.ErrNoRows):
-		lost, err := c.lost(g, now)
-		if err == nil {
-			err = lost
-		}
-		return piton.Grant{}, err
-	case err != nil:
-		return piton.Grant{}, err
-	}
-	g.TTL = time.Duration(ttl)
-	return g, nil
-}
-
-// lost tells why g is not held at the time now.
-func (c *Coordinator) lost(g piton.Grant, now int64) (*piton.LostError, error) {
-	row, err := c.holding(g.Lock, now)
-	if err != nil {
-		return nil, err
-	}
-	lost := &piton.LostError{Lock: g.Lock, Token: g.Token, Holder: g.Holder, Reason: piton.ReasonExpired}
-	switch {
-	case row == nil:
-	case row.holder == g.Holder:
-		lost.Reason, lost.By = piton.ReasonReplaced, row.Token
-	default:
-		lost.Reason, lost.By = piton.ReasonTaken, row.Token
-	}
-	return lost, nil
-}
-
-// Release ends the grant, as [piton.Coordinator] describes it. When the holder
-// has another token by now, that grant is left alone and the *[piton.LostError]
-// has ReasonReplaced. Release of an expired grant whose lock is free is nil.
+// Release implements [piton.Coordinator].
 func (c *Coordinator) Release(ctx context.Context, g piton.Grant) error {
-	return c.write(ctx, "release", g.Lock, func(now int64) error {
-		result, err := c.release.ExecContext(background,
-			sql.Named("lock", g.Lock), sql.Named("token", int64(g.Token)), sql.Named("holder", g.Holder),
-			sql.Named("now", now), sql.Named("boot", c.machine.BootID))
-		if err != nil {
-			return err
-		}
-		if n, err := result.RowsAffected(); err != nil || n > 0 {
-			return err
-		}
-		lost, err := c.lost(g, now)
-		if err != nil || lost.Reason == piton.ReasonExpired {
-			return err
-		}
-		return lost
+	_, err := call(ctx, c, func() (any, error) { return nil, c.locks.Release(ctx, g) })
+	return err
+}
+
+// Break implements [piton.Breaker].
+func (c *Coordinator) Break(ctx context.Context, lock string, token piton.Token) (bool, error) {
+	return call(ctx, c, func() (bool, error) { return c.locks.Break(ctx, lock, token) })
+}
+
+// Get implements [piton.Inspector].
+func (c *Coordinator) Get(ctx context.Context, lock string) (held piton.Held, ok bool, err error) {
+	ok, err = call(ctx, c, func() (ok bool, err error) {
+		held, ok, err = c.locks.Get(ctx, lock)
+		return ok, err
 	})
+	return held, ok, err
+}
+
+// List implements [piton.Inspector].
+func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
+	return call(ctx, c, func() ([]piton.Held, error) { return c.locks.List(ctx, prefix, limit) })
 }

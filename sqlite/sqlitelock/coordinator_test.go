@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock
 
 import (
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/sqllock"
 )
 
 var ctx = context.Background()
@@ -17,51 +20,51 @@ func TestTokenGrowsAcrossReleaseAndExpiry(t *testing.T) {
 	c, clock := openFake(t)
 	var last piton.Token
 	for i := range 20 {
-		g := take(t, c, "a", fmt.Sprint("h", i))
+		g := mustAcquire(t, c, "a", fmt.Sprint("h", i))
 		if g.Token <= last || g.TTL != 10*time.Second || g.Lock != "a" {
 			t.Fatalf("grant %+v after token %d", g, last)
 		}
 		last = g.Token
 		if i%2 == 0 {
-			clock.pass(10 * time.Second)
+			clock.advance(10 * time.Second)
 		} else if err := c.Release(ctx, g); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-func TestAcquireOfAHeldLockTellsWhoHasIt(t *testing.T) {
+func TestHeldErrorDescribesHolder(t *testing.T) {
 	c, clock := openFake(t)
-	g := take(t, c, "a", "h1")
-	clock.pass(4 * time.Second)
+	g := mustAcquire(t, c, "a", "h1")
+	clock.advance(4 * time.Second)
 	_, err := c.Acquire(ctx, request("a", "h2"))
 	held := wantHeld(t, err)
 	want := piton.HeldError{Lock: "a", Owner: "owner of h1", Token: g.Token, Remaining: 6 * time.Second}
 	if *held != want {
 		t.Fatalf("got %+v, want %+v", *held, want)
 	}
-	clock.pass(6*time.Second - 1)
+	clock.advance(6*time.Second - 1)
 	_, err = c.Acquire(ctx, request("a", "h2"))
 	wantHeld(t, err)
-	clock.pass(1)
-	if next := take(t, c, "a", "h2"); next.Token <= g.Token {
+	clock.advance(1)
+	if next := mustAcquire(t, c, "a", "h2"); next.Token <= g.Token {
 		t.Fatalf("token %d after %d", next.Token, g.Token)
 	}
 }
 
 func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 	c, clock := openFake(t)
-	g := take(t, c, "a", "h1")
-	clock.pass(9 * time.Second)
-	if again := take(t, c, "a", "h1"); again != g {
+	g := mustAcquire(t, c, "a", "h1")
+	clock.advance(9 * time.Second)
+	if again := mustAcquire(t, c, "a", "h1"); again != g {
 		t.Fatalf("got %+v, want %+v", again, g)
 	}
-	clock.pass(9 * time.Second)
+	clock.advance(9 * time.Second)
 	if _, err := c.Renew(ctx, g); err != nil {
-		t.Fatalf("the time was not started anew: %v", err)
+		t.Fatalf("the TTL was not restarted: %v", err)
 	}
-	clock.pass(10 * time.Second)
-	if again := take(t, c, "a", "h1"); again.Token <= g.Token {
+	clock.advance(10 * time.Second)
+	if again := mustAcquire(t, c, "a", "h1"); again.Token <= g.Token {
 		t.Fatalf("an expired grant came back with token %d", again.Token)
 	}
 }
@@ -69,7 +72,7 @@ func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 func TestFloorLiftsTheToken(t *testing.T) {
 	c, _ := openFake(t)
 	r := request("a", "h1")
-	g := take(t, c, "a", "h1")
+	g := mustAcquire(t, c, "a", "h1")
 	r.Floor = 700
 	lifted, err := c.Acquire(ctx, r)
 	if err != nil || lifted.Token <= 700 {
@@ -106,19 +109,19 @@ func TestTokensEndAtMaxToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.Acquire(ctx, request("a", "h2"))
-	if !errors.Is(err, errNoRoom) || errors.Is(err, piton.ErrHeld) {
+	if err == nil || !strings.Contains(err.Error(), "no token above") || errors.Is(err, piton.ErrHeld) {
 		t.Fatal(err)
 	}
-	if g := take(t, c, "b", "h"); g.Token > 100 {
+	if g := mustAcquire(t, c, "b", "h"); g.Token > 100 {
 		t.Fatalf("another lock got token %d", g.Token)
 	}
 }
 
 func TestRenewOnlyOwn(t *testing.T) {
 	c, clock := openFake(t)
-	g := take(t, c, "a", "h1")
+	g := mustAcquire(t, c, "a", "h1")
 	for range 5 {
-		clock.pass(9 * time.Second)
+		clock.advance(9 * time.Second)
 		if again, err := c.Renew(ctx, g); err != nil || again != g {
 			t.Fatal(again, err)
 		}
@@ -132,18 +135,18 @@ func TestRenewOnlyOwn(t *testing.T) {
 	if held, ok, err := c.Get(ctx, "missing"); ok || err != nil {
 		t.Fatal("a renewal created", held, err)
 	}
-	clock.pass(10 * time.Second)
+	clock.advance(10 * time.Second)
 	_, err = c.Renew(ctx, g)
 	wantLost(t, err, piton.ReasonExpired, 0)
-	next := take(t, c, "a", "h2")
+	next := mustAcquire(t, c, "a", "h2")
 	_, err = c.Renew(ctx, g)
 	wantLost(t, err, piton.ReasonTaken, next.Token)
 }
 
-func TestRenewBatchJudgesEachGrant(t *testing.T) {
+func TestRenewBatchReportsEachGrant(t *testing.T) {
 	c, clock := openFake(t)
-	a, b := take(t, c, "a", "h1"), take(t, c, "b", "h1")
-	clock.pass(5 * time.Second)
+	a, b := mustAcquire(t, c, "a", "h1"), mustAcquire(t, c, "b", "h1")
+	clock.advance(5 * time.Second)
 	stranger := b
 	stranger.Holder = "h2"
 	results := c.RenewBatch(ctx, []piton.Grant{a, stranger, b})
@@ -151,7 +154,7 @@ func TestRenewBatchJudgesEachGrant(t *testing.T) {
 		t.Fatalf("%+v", results)
 	}
 	wantLost(t, results[1].Err, piton.ReasonTaken, b.Token)
-	clock.pass(9 * time.Second)
+	clock.advance(9 * time.Second)
 	for _, lock := range []string{"a", "b"} {
 		if held, ok, err := c.Get(ctx, lock); !ok || err != nil || held.Remaining != time.Second {
 			t.Fatal(held, ok, err)
@@ -164,7 +167,7 @@ func TestRenewBatchJudgesEachGrant(t *testing.T) {
 
 func TestReleaseOnlyOwn(t *testing.T) {
 	c, clock := openFake(t)
-	g := take(t, c, "a", "h1")
+	g := mustAcquire(t, c, "a", "h1")
 	for range 3 {
 		if err := c.Release(ctx, g); err != nil {
 			t.Fatal(err)
@@ -172,17 +175,17 @@ func TestReleaseOnlyOwn(t *testing.T) {
 	}
 	_, err := c.Renew(ctx, g)
 	wantLost(t, err, piton.ReasonExpired, 0)
-	next := take(t, c, "a", "h2")
+	next := mustAcquire(t, c, "a", "h2")
 	wantLost(t, c.Release(ctx, g), piton.ReasonTaken, next.Token)
 	if _, err := c.Renew(ctx, next); err != nil {
 		t.Fatalf("a stranger's release ended the grant: %v", err)
 	}
-	clock.pass(10 * time.Second)
+	clock.advance(10 * time.Second)
 	if err := c.Release(ctx, next); err != nil {
 		t.Fatalf("release of an expired grant: %v", err)
 	}
 	// Token 0: the clean-up after an attempt whose reply was lost.
-	last := take(t, c, "a", "h3")
+	last := mustAcquire(t, c, "a", "h3")
 	wantLost(t, c.Release(ctx, piton.Grant{Fence: piton.Fence{Lock: "a", Holder: "h1"}}), piton.ReasonTaken, last.Token)
 	if err := c.Release(ctx, piton.Grant{Fence: piton.Fence{Lock: "a", Holder: "h3"}}); err != nil {
 		t.Fatal(err)
@@ -197,7 +200,7 @@ func TestBreakComparesTheToken(t *testing.T) {
 	if broken, err := c.Break(ctx, "a", 1); broken || err != nil {
 		t.Fatal(broken, err)
 	}
-	g := take(t, c, "a", "h1")
+	g := mustAcquire(t, c, "a", "h1")
 	broken, err := c.Break(ctx, "a", g.Token+1)
 	if held := wantHeld(t, err); broken || held.Token != g.Token || held.Owner != "owner of h1" {
 		t.Fatal(broken, held)
@@ -207,20 +210,20 @@ func TestBreakComparesTheToken(t *testing.T) {
 	}
 	_, err = c.Renew(ctx, g)
 	wantLost(t, err, piton.ReasonExpired, 0)
-	if next := take(t, c, "a", "h2"); next.Token <= g.Token {
+	if next := mustAcquire(t, c, "a", "h2"); next.Token <= g.Token {
 		t.Fatal(next)
 	}
 }
 
-func TestListIsSortedAndKeepsToThePrefix(t *testing.T) {
+func TestListSortsAndFilters(t *testing.T) {
 	c, clock := openFake(t)
 	for _, lock := range []string{"job/2", "job/10", "job", "Job/1", "job/\U0001F9D7", "jobs", "a"} {
-		take(t, c, lock, "h")
+		mustAcquire(t, c, lock, "h")
 	}
-	if err := c.Release(ctx, take(t, c, "job/free", "h")); err != nil {
+	if err := c.Release(ctx, mustAcquire(t, c, "job/free", "h")); err != nil {
 		t.Fatal(err)
 	}
-	clock.pass(3 * time.Second)
+	clock.advance(3 * time.Second)
 	for _, test := range []struct {
 		prefix string
 		limit  int
@@ -256,7 +259,7 @@ func TestOddNamesAreDistinctLocks(t *testing.T) {
 		"\U0001F9D7", "1", "01", "1.0", "NULL", "piton_floor", strings.Repeat("x", 512), strings.Repeat("x", 511), strings.Repeat("\U0001F9D7", 128),
 	}
 	for i, name := range names {
-		take(t, c, name, fmt.Sprint("h", i))
+		mustAcquire(t, c, name, fmt.Sprint("h", i))
 	}
 	for i, name := range names {
 		held, ok, err := c.Get(ctx, name)
@@ -271,7 +274,7 @@ func TestOddNamesAreDistinctLocks(t *testing.T) {
 	}
 }
 
-func TestARequestThatCannotBeGrantedSaysWhy(t *testing.T) {
+func TestInvalidRequest(t *testing.T) {
 	c, _ := openFake(t)
 	for _, test := range []struct {
 		change func(*piton.Request)
@@ -291,17 +294,17 @@ func TestARequestThatCannotBeGrantedSaysWhy(t *testing.T) {
 	}
 }
 
-func TestAnotherBootEndsAllLeases(t *testing.T) {
-	path, clock := newPath(t), new(fakeMachine)
-	clock.pass(time.Hour)
+func TestRebootExpiresAllLeases(t *testing.T) {
+	path, clock := newPath(t), new(fakeClock)
+	clock.advance(time.Hour)
 	before := openWith(t, path, clock.boot("boot-1"))
-	a, b := take(t, before, "a", "h1"), take(t, before, "b", "h1")
-	// A restart while the file is open cannot happen; a copied virtual machine can.
-	after := new(fakeMachine)
-	after.pass(time.Second)
+	a, b := mustAcquire(t, before, "a", "h1"), mustAcquire(t, before, "b", "h1")
+	// The boot ID can change under an open file when a virtual machine is cloned.
+	after := new(fakeClock)
+	after.advance(time.Second)
 	same := openWith(t, path, clock.boot("boot-1"))
-	same.machine = after.boot("boot-2")
-	if g := take(t, same, "a", "h2"); g.Token <= a.Token {
+	same.locks = sqllock.NewEmbedded(same.conn, after.boot("boot-2"))
+	if g := mustAcquire(t, same, "a", "h2"); g.Token <= a.Token {
 		t.Fatal(g, a)
 	}
 	_, err := same.Renew(ctx, b)
@@ -311,11 +314,29 @@ func TestAnotherBootEndsAllLeases(t *testing.T) {
 	if list, err := fresh.List(ctx, "", 0); err != nil || len(list) != 0 {
 		t.Fatal(list, err)
 	}
-	if g := take(t, fresh, "b", "h1"); g.Token <= b.Token {
+	if g := mustAcquire(t, fresh, "b", "h1"); g.Token <= b.Token {
 		t.Fatal(g, b)
 	}
-	if n := number(t, foreign(t, path), "SELECT count(*) FROM piton_locks WHERE boot_id <> 'boot-3'"); n != 0 {
+	if n := queryInt(t, otherConn(t, path), "SELECT count(*) FROM piton_locks WHERE boot_id <> 'boot-3'"); n != 0 {
 		t.Fatalf("%d rows of earlier boots", n)
+	}
+}
+
+// Outside Linux the wall clock expires leases, and it can move backwards.
+func TestClockSetBackDoesNotReviveReleasedLeases(t *testing.T) {
+	for _, age := range []time.Duration{time.Second, time.Minute} { // before and after expiry
+		c, clock := openFake(t)
+		g := mustAcquire(t, c, "a", "h1")
+		clock.advance(age)
+		if err := c.Release(ctx, g); err != nil {
+			t.Fatal(err)
+		}
+		clock.advance(-30 * time.Minute)
+		_, err := c.Renew(ctx, g)
+		wantLost(t, err, piton.ReasonExpired, 0)
+		if next := mustAcquire(t, c, "a", "h2"); next.Token <= g.Token {
+			t.Errorf("token %d after %d", next.Token, g.Token)
+		}
 	}
 }
 
@@ -334,7 +355,7 @@ func TestCloseIsFinalAndRepeatable(t *testing.T) {
 	}
 }
 
-func TestACancelledContextIsCancellation(t *testing.T) {
+func TestCanceledContext(t *testing.T) {
 	c, _ := openFake(t)
 	dead, cancel := context.WithCancel(ctx)
 	cancel()

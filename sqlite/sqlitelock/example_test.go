@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock_test
 
 import (
@@ -15,12 +17,12 @@ import (
 
 // All processes of this machine that open the same file share its locks.
 func Example() {
-	folder, err := os.MkdirTemp("", "piton")
+	dir, err := os.MkdirTemp("", "piton")
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer func() { _ = os.RemoveAll(folder) }()
-	c, err := sqlitelock.Open(filepath.Join(folder, "locks.db"))
+	defer func() { _ = os.RemoveAll(dir) }()
+	c, err := sqlitelock.Open(filepath.Join(dir, "locks.db"))
 	if err != nil {
 		log.Fatal(err)
 	}

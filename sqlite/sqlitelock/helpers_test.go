@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock
 
 import (
@@ -15,10 +17,10 @@ import (
 	"github.com/pitonlock/piton/internal/machine"
 )
 
-// TestMain runs the part of another process when a test has asked for it.
+// TestMain runs a helper instead of the tests in a process started by helperCommand.
 func TestMain(m *testing.M) {
-	if part := os.Getenv("PITON_TEST_PART"); part != "" {
-		if err := parts[part](); err != nil {
+	if name := os.Getenv("PITON_TEST_HELPER"); name != "" {
+		if err := helpers[name](); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -27,32 +29,33 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fakeMachine is a machine whose clock the test moves.
-type fakeMachine struct{ ns atomic.Int64 }
+// fakeClock advances only when the test says so.
+type fakeClock struct{ ns atomic.Int64 }
 
-func (f *fakeMachine) boot(id string) machine.Machine {
-	return machine.Machine{BootID: id, Now: f.ns.Load}
+func (f *fakeClock) boot(id string) machine.Clock {
+	return machine.Clock{BootID: id, Now: f.ns.Load}
 }
 
-func (f *fakeMachine) pass(d time.Duration) { f.ns.Add(int64(d)) }
+func (f *fakeClock) advance(d time.Duration) { f.ns.Add(int64(d)) }
 
 func newPath(t *testing.T) string { return filepath.Join(t.TempDir(), "locks.db") }
 
-func openWith(t *testing.T, path string, m machine.Machine) *Coordinator {
+func openWith(t *testing.T, path string, m machine.Clock) *Coordinator {
 	t.Helper()
-	c, err := open(path, settings{machine: m, synchronous: "OFF"})
+	c, err := open(path, m)
 	if err != nil {
 		t.Fatal(err)
 	}
+	mustExec(t, c.conn.raw, "PRAGMA synchronous = OFF")
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
-// openFake opens a new file under a clock that stands still.
-func openFake(t *testing.T) (*Coordinator, *fakeMachine) {
+// openFake opens a new file with a fake clock.
+func openFake(t *testing.T) (*Coordinator, *fakeClock) {
 	t.Helper()
-	f := new(fakeMachine)
-	f.pass(time.Hour)
+	f := new(fakeClock)
+	f.advance(time.Hour)
 	return openWith(t, newPath(t), f.boot("boot-1")), f
 }
 
@@ -70,7 +73,7 @@ func request(lock, holder string) piton.Request {
 	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: 10 * time.Second}
 }
 
-func take(t *testing.T, c *Coordinator, lock, holder string) piton.Grant {
+func mustAcquire(t *testing.T, c *Coordinator, lock, holder string) piton.Grant {
 	t.Helper()
 	g, err := c.Acquire(context.Background(), request(lock, holder))
 	if err != nil {
@@ -99,7 +102,7 @@ func wantLost(t *testing.T, err error, reason piton.Reason, by piton.Token) {
 	}
 }
 
-// poll calls try until it is true; it fails the test when limit is over.
+// poll calls try until it returns true, and fails the test after limit.
 func poll(t *testing.T, limit time.Duration, what string, try func() bool) {
 	t.Helper()
 	end := time.After(limit)
@@ -114,8 +117,8 @@ func poll(t *testing.T, limit time.Duration, what string, try func() bool) {
 	}
 }
 
-// foreign is a connection of another program to the same file.
-func foreign(t *testing.T, path string) *sql.Conn {
+// otherConn connects to the file as another program would.
+func otherConn(t *testing.T, path string) *sql.Conn {
 	t.Helper()
 	db, err := sql.Open("sqlite", path)
 	if err != nil {
@@ -129,14 +132,14 @@ func foreign(t *testing.T, path string) *sql.Conn {
 	return conn
 }
 
-func run(t *testing.T, conn *sql.Conn, statement string) {
+func mustExec(t *testing.T, conn *sql.Conn, statement string) {
 	t.Helper()
 	if _, err := conn.ExecContext(context.Background(), statement); err != nil {
 		t.Fatalf("%s: %v", statement, err)
 	}
 }
 
-func number(t *testing.T, conn *sql.Conn, query string) (n int64) {
+func queryInt(t *testing.T, conn *sql.Conn, query string) (n int64) {
 	t.Helper()
 	if err := conn.QueryRowContext(context.Background(), query).Scan(&n); err != nil {
 		t.Fatalf("%s: %v", query, err)

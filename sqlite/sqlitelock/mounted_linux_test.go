@@ -1,3 +1,5 @@
+//go:build linux && !piton_portable
+
 package sqlitelock
 
 import (
@@ -12,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func init() { parts["open-mounted"] = openMounted }
+func init() { helpers["open-mounted"] = openMounted }
 
-// openMounted uses the file as a container does that was given it without its folder.
+// openMounted opens the file through a bind mount of the file alone, as a container might.
 func openMounted() error {
 	path := os.Getenv("PITON_TEST_PATH")
 	mounted := filepath.Join(filepath.Dir(path), "the container's.db")
@@ -30,18 +32,17 @@ func openMounted() error {
 	return errors.Join(err, c.Close())
 }
 
-// The log beside the file would be another one than that of those who have the folder, and
-// each of them would hold the lock.
-func TestAFileThatIsMountedWithoutItsFolder(t *testing.T) {
+// The container would have its own write-ahead log, so both sides could hold the lock.
+func TestOpenRejectsBindMountedFile(t *testing.T) {
 	path := newPath(t)
-	take(t, openReal(t, path), "a", "h")
-	cmd := part("open-mounted", path)
+	mustAcquire(t, openReal(t, path), "a", "h")
+	cmd := helperCommand("open-mounted", path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only root has mounts of its own: ", err)
+		t.Skip("a mount namespace requires root: ", err)
 	}
-	if err == nil || !strings.Contains(string(out), "mount the folder") {
-		t.Errorf("got %q, %v; want to be told to mount the folder", out, err)
+	if err == nil || !strings.Contains(string(out), "mount the directory") {
+		t.Errorf("got %q, %v; want to be told to mount the directory", out, err)
 	}
 }

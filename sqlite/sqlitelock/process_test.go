@@ -1,3 +1,5 @@
+//go:build unix
+
 package sqlitelock
 
 import (
@@ -19,23 +21,23 @@ import (
 	"github.com/pitonlock/piton/internal/machine"
 )
 
-// parts are what this test binary does in processes of its own.
-var parts = map[string]func() error{
+// helpers are the functions that this test binary can run as a subprocess.
+var helpers = map[string]func() error{
 	"contend":        contend,
 	"hold":           hold,
 	"open-as-nobody": openAsNobody,
 }
 
-func part(name, path string, more ...string) *exec.Cmd {
+func helperCommand(name, path string, more ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), append(more, "PITON_TEST_PART="+name, "PITON_TEST_PATH="+path)...)
+	cmd.Env = append(os.Environ(), append(more, "PITON_TEST_HELPER="+name, "PITON_TEST_PATH="+path)...)
 	return cmd
 }
 
 const rounds = 30
 
-// contend takes the lock some times. While it has it, it makes a file that must
-// not be there yet, and writes its token at the end of a log.
+// contend acquires the lock repeatedly. While holding it, it creates a file exclusively and
+// appends its token to a log.
 func contend() error {
 	path := os.Getenv("PITON_TEST_PATH")
 	c, err := Open(path)
@@ -73,7 +75,7 @@ func TestManyProcessesContend(t *testing.T) {
 	var running []*exec.Cmd
 	var outputs []*bytes.Buffer
 	for range processes {
-		cmd, out := part("contend", path), new(bytes.Buffer)
+		cmd, out := helperCommand("contend", path), new(bytes.Buffer)
 		cmd.Stdout, cmd.Stderr = out, out
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -105,27 +107,31 @@ func TestManyProcessesContend(t *testing.T) {
 
 const holdTTL = 1500 * time.Millisecond
 
-// hold takes the lock, says so with the boot times around it, and hangs.
+// hold acquires the lock, prints the clock before and after and the token, and blocks.
 func hold() error {
+	clock, err := machine.SystemClock()
+	if err != nil {
+		return err
+	}
 	c, err := Open(os.Getenv("PITON_TEST_PATH"))
 	if err != nil {
 		return err
 	}
-	before := c.machine.Now()
+	before := clock.Now()
 	g, err := c.Acquire(context.Background(), piton.Request{Lock: "a", Holder: "killed", TTL: holdTTL})
 	if err != nil {
 		return err
 	}
-	after := c.machine.Now()
+	after := clock.Now()
 	fmt.Println(before, after, g.Token)
 	_, err = os.Stdin.Read(make([]byte, 1))
 	return err
 }
 
-func TestAKilledHolderFreesAfterItsTTL(t *testing.T) {
+func TestKilledHolderExpiresAfterTTL(t *testing.T) {
 	path := newPath(t)
 	c := openReal(t, path)
-	cmd := part("hold", path)
+	cmd := helperCommand("hold", path)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -149,25 +155,27 @@ func TestAKilledHolderFreesAfterItsTTL(t *testing.T) {
 	if _, err := fmt.Sscan(line, &before, &after, &token); err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
+	clock, err := machine.SystemClock()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var g piton.Grant
-	tries := 0
-	poll(t, holdTTL+2*time.Second, "the lock is free", func() bool {
-		tries++
-		g, err = c.Acquire(ctx, request("a", "next"))
-		if err != nil && !errors.Is(err, piton.ErrHeld) {
-			t.Fatal(err)
+	poll(t, time.Minute, "the lock is free", func() bool {
+		sent := clock.Now()
+		if g, err = c.Acquire(ctx, request("a", "next")); err == nil {
+			return true
 		}
-		return err == nil
+		wantHeld(t, err)
+		if age := time.Duration(sent - after); age > holdTTL {
+			t.Fatalf("still held %v after the grant, the TTL is %v", age, holdTTL)
+		}
+		return false
 	})
-	now := c.machine.Now()
-	if now < before+int64(holdTTL) {
-		t.Errorf("granted %v after the request, the TTL is %v", time.Duration(now-before), holdTTL)
+	if age := time.Duration(clock.Now() - before); age < holdTTL {
+		t.Errorf("granted %v after the request, the TTL is %v", age, holdTTL)
 	}
-	if now > after+int64(holdTTL+time.Second) {
-		t.Errorf("granted only %v after the grant, the TTL is %v", time.Duration(now-after), holdTTL)
-	}
-	if g.Token <= token || tries < 3 {
-		t.Errorf("token %d after %d, %d tries", g.Token, token, tries)
+	if g.Token <= token {
+		t.Errorf("token %d after %d", g.Token, token)
 	}
 }
 
@@ -228,15 +236,14 @@ func passThrough(c *Coordinator, holder string, inside chan struct{}) error {
 func BenchmarkAcquireRelease(b *testing.B) {
 	for _, synchronous := range []string{"FULL", "OFF"} {
 		b.Run("synchronous="+synchronous, func(b *testing.B) {
-			m, err := machine.This()
-			if err != nil {
-				b.Fatal(err)
-			}
-			c, err := open(filepath.Join(b.TempDir(), "locks.db"), settings{machine: m, synchronous: synchronous})
+			c, err := Open(filepath.Join(b.TempDir(), "locks.db"))
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer func() { _ = c.Close() }()
+			if _, err := c.conn.ExecContext(ctx, "PRAGMA synchronous = "+synchronous); err != nil {
+				b.Fatal(err)
+			}
 			for b.Loop() {
 				g, err := c.Acquire(ctx, request("a", "h"))
 				if err != nil {
