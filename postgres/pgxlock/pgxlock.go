@@ -1,12 +1,9 @@
-// Package pgxlock is the coordinator of piton in PostgreSQL on a pgx pool: that of
-// package sqllock, whose tables and promises it shares, with waiting by push
-// (LISTEN and NOTIFY) instead of polling.
+// Package pgxlock implements a [piton.Coordinator] on a pgx connection pool. It shares the tables
+// and guarantees of package sqllock, and wakes waiters with LISTEN/NOTIFY instead of polling.
 //
-// While anybody waits, one connection listens. It is made for this alone and is
-// not of the pool: a transaction pooler between would lose the subscription, so
-// [WithListener] takes the address of the server itself where there is one. Without
-// a listening connection, and behind a pooler, which is noticed, waiting falls back to
-// polling.
+// While there are waiters, it keeps one extra connection outside the pool for LISTEN. That does not
+// work through a transaction pooler such as PgBouncer: waiters fall back to polling unless
+// [WithListener] points at the server itself.
 package pgxlock
 
 import (
@@ -33,44 +30,44 @@ var (
 )
 
 const (
-	dialTimeout = 5 * time.Second
-	checkEvery  = 10 * time.Second // of a listening connection that is silent
+	dialTimeout       = 5 * time.Second
+	pingInterval      = 10 * time.Second // on an idle listening connection
+	minReconnectDelay = 50 * time.Millisecond
+	maxReconnectDelay = 2 * time.Second
 )
 
-// errPooler is why nobody listens behind a pooler.
-var errPooler = errors.New("a pooler is between, which would lose the subscription; give WithListener the address of the server itself")
+var errPooler = errors.New("cannot LISTEN through a connection pooler; point WithListener at the server")
 
-// Coordinator grants leases in one PostgreSQL database. It is safe for concurrent
-// use. [New] makes one. Its other methods are those of [sqllock.Coordinator].
+// Coordinator is a [sqllock.Coordinator] that also implements [piton.Waiter]. It is safe for
+// concurrent use.
 type Coordinator struct {
 	*sqllock.Coordinator
-	db     *sql.DB
-	listen *pgx.ConnConfig
+	db           *sql.DB
+	listenConfig *pgx.ConnConfig
+	options      []sqllock.Option
 
-	options  []sqllock.Option
 	mu       sync.Mutex
 	watchers map[string]map[chan struct{}]struct{} // by lock
 	closed   bool
-	session  *session // nil while nobody waits
+	session  *session // nil while there are no watchers
 	running  sync.WaitGroup
 }
 
-// session is one time of listening, from the first watcher to the last.
+// A session lasts from the first watcher's arrival until the last one leaves, across reconnects.
 type session struct {
-	ctx    context.Context // ends when the last watcher has left, or by Close
+	ctx    context.Context // canceled when the session ends, or by Close
 	cancel context.CancelFunc
-	ready  chan struct{} // closed when the server has confirmed the first LISTEN, or never will
-	err    error         // why it never will
-	once   sync.Once
+	ready  chan struct{} // closed after the first LISTEN succeeds or err is set
+	err    error         // a permanent failure
+	once   sync.Once     // closes ready
 }
 
 // Option configures a [Coordinator].
 type Option func(*Coordinator)
 
-// WithListener sets how the connection that listens is made. The default is the
-// configuration of the pool.
+// WithListener configures the LISTEN connection. The default is the pool's configuration.
 func WithListener(config *pgx.ConnConfig) Option {
-	return func(c *Coordinator) { c.listen = config }
+	return func(c *Coordinator) { c.listenConfig = config }
 }
 
 // WithLocks passes options on to [sqllock.New], such as [sqllock.WithStrictExpiry].
@@ -78,13 +75,13 @@ func WithLocks(opts ...sqllock.Option) Option {
 	return func(c *Coordinator) { c.options = append(c.options, opts...) }
 }
 
-// New returns a coordinator on pool. It sends nothing. The pool stays the
-// caller's, who closes it after the Coordinator.
+// New returns a coordinator that uses pool. It does not contact the database. The caller closes the
+// coordinator first and then the pool.
 func New(pool *pgxpool.Pool, opts ...Option) (*Coordinator, error) {
 	if pool == nil {
 		return nil, errors.New("pgxlock: New was given a nil pool")
 	}
-	c := &Coordinator{listen: pool.Config().ConnConfig, watchers: map[string]map[chan struct{}]struct{}{}}
+	c := &Coordinator{listenConfig: pool.Config().ConnConfig, watchers: map[string]map[chan struct{}]struct{}{}}
 	for _, o := range opts {
 		o(c)
 	}
@@ -93,14 +90,13 @@ func New(pool *pgxpool.Pool, opts ...Option) (*Coordinator, error) {
 	if c.Coordinator, err = sqllock.New(c.db, sqllock.Postgres, c.options...); err != nil {
 		return nil, errors.Join(err, c.db.Close())
 	}
-	if c.listen == nil {
+	if c.listenConfig == nil {
 		return nil, errors.Join(errors.New("pgxlock: WithListener was given a nil configuration"), c.db.Close())
 	}
 	return c, nil
 }
 
-// Close ends the listening. Leases are left as they are and end with their TTL. It
-// may be called twice.
+// Close stops listening. It does not release leases or close the pool. It is idempotent.
 func (c *Coordinator) Close() error {
 	c.mu.Lock()
 	c.closed = true
@@ -112,19 +108,18 @@ func (c *Coordinator) Close() error {
 	return c.db.Close()
 }
 
-// Watch implements [piton.Waiter]. It returns when the server has confirmed the
-// subscription, or with ctx's error, or with [piton.ErrClosed]. After the connection was lost and
-// made anew every watcher gets a hint, since releases may have been missed.
+// Watch implements [piton.Waiter]. It blocks until the server confirms the subscription, ctx ends
+// or the coordinator is closed ([piton.ErrClosed]). It fails if it detects a connection pooler.
 func (c *Coordinator) Watch(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
 	if err := piton.ValidateLock(lock); err != nil {
 		return nil, nil, err
 	}
 	hint := make(chan struct{}, 1)
-	s, err := c.join(lock, hint)
+	s, err := c.addWatcher(lock, hint)
 	if err != nil {
 		return nil, nil, err
 	}
-	stop := sync.OnceFunc(func() { c.leave(lock, hint) })
+	stop := sync.OnceFunc(func() { c.removeWatcher(lock, hint) })
 	select {
 	case <-s.ready:
 		if s.err != nil {
@@ -140,7 +135,7 @@ func (c *Coordinator) Watch(ctx context.Context, lock string) (<-chan struct{}, 
 	}
 }
 
-func (c *Coordinator) join(lock string, hint chan struct{}) (*session, error) {
+func (c *Coordinator) addWatcher(lock string, hint chan struct{}) (*session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -154,12 +149,12 @@ func (c *Coordinator) join(lock string, hint chan struct{}) (*session, error) {
 		s := &session{ready: make(chan struct{})}
 		s.ctx, s.cancel = context.WithCancel(context.Background())
 		c.session = s
-		c.running.Go(func() { c.run(s) })
+		c.running.Go(func() { c.listenLoop(s) })
 	}
 	return c.session, nil
 }
 
-func (c *Coordinator) leave(lock string, hint chan struct{}) {
+func (c *Coordinator) removeWatcher(lock string, hint chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.watchers[lock], hint)
@@ -172,27 +167,27 @@ func (c *Coordinator) leave(lock string, hint chan struct{}) {
 	}
 }
 
-// run listens until the session ends, on one connection after the other.
-func (c *Coordinator) run(s *session) {
-	pause := 50 * time.Millisecond
+// listenLoop reconnects with backoff until the session ends. Waiters poll in the meantime.
+func (c *Coordinator) listenLoop(s *session) {
+	delay := minReconnectDelay
 	for s.ctx.Err() == nil && s.err == nil {
-		if c.receive(s.ctx, s) {
-			pause = 50 * time.Millisecond
+		if c.listenOnce(s.ctx, s) {
+			delay = minReconnectDelay
 		}
 		select {
-		case <-time.After(pause): // a server that is down; waiters poll by their own timers
-			pause = min(2*pause, 2*time.Second)
+		case <-time.After(delay):
+			delay = min(2*delay, maxReconnectDelay)
 		case <-s.ctx.Done():
 		}
 	}
 }
 
-// receive passes notifications on for as long as one connection lasts, and
-// reports whether it ever listened.
-func (c *Coordinator) receive(ctx context.Context, s *session) (listened bool) {
+// listenOnce connects and forwards notifications until the connection fails. It reports whether
+// LISTEN succeeded.
+func (c *Coordinator) listenOnce(ctx context.Context, s *session) (listened bool) {
 	dial, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := pgx.ConnectConfig(dial, c.listen)
+	conn, err := pgx.ConnectConfig(dial, c.listenConfig)
 	if err != nil {
 		return false
 	}
@@ -201,11 +196,12 @@ func (c *Coordinator) receive(ctx context.Context, s *session) (listened bool) {
 		defer cancel()
 		_ = conn.Close(closing) // it may be broken
 	}()
-	var process uint32 // is another than the client was told of, when a pooler is between
-	switch err := conn.QueryRow(dial, "SELECT pg_backend_pid()", pgx.QueryExecModeSimpleProtocol).Scan(&process); {
+	// A pooler announces a made-up process ID at startup, which differs from the backend's.
+	var pid uint32
+	switch err := conn.QueryRow(dial, "SELECT pg_backend_pid()", pgx.QueryExecModeSimpleProtocol).Scan(&pid); {
 	case err != nil:
 		return false
-	case process != conn.PgConn().PID():
+	case pid != conn.PgConn().PID():
 		s.once.Do(func() {
 			s.err = errPooler
 			close(s.ready)
@@ -216,18 +212,18 @@ func (c *Coordinator) receive(ctx context.Context, s *session) (listened bool) {
 		return false
 	}
 	s.once.Do(func() { close(s.ready) })
-	c.hintAll()
+	c.notifyAll() // releases may have been missed while disconnected
 	for {
-		wait, cancel := context.WithTimeout(ctx, checkEvery)
+		wait, cancel := context.WithTimeout(ctx, pingInterval)
 		n, err := conn.WaitForNotification(wait)
 		cancel()
 		switch {
 		case err == nil:
-			c.hint(n.Payload)
+			c.notify(n.Payload)
 		case ctx.Err() != nil:
 			return true
 		case errors.Is(err, context.DeadlineExceeded):
-			// Silence: is there still somebody at the other end?
+			// Detect a connection that died silently.
 			check, cancel := context.WithTimeout(ctx, dialTimeout)
 			err := conn.Ping(check)
 			cancel()
@@ -240,27 +236,25 @@ func (c *Coordinator) receive(ctx context.Context, s *session) (listened bool) {
 	}
 }
 
-func (c *Coordinator) hint(lock string) {
+func (c *Coordinator) notify(lock string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for w := range c.watchers[lock] {
-		tell(w)
+		trySend(w)
 	}
 }
 
-// hintAll makes everybody look, since what was released while nobody listened was
-// not told.
-func (c *Coordinator) hintAll() {
+func (c *Coordinator) notifyAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, watchers := range c.watchers {
 		for w := range watchers {
-			tell(w)
+			trySend(w)
 		}
 	}
 }
 
-func tell(w chan struct{}) {
+func trySend(w chan struct{}) {
 	select {
 	case w <- struct{}{}:
 	default:

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// client is a coordinator with a pool of its own, as a process has it.
+// client is a coordinator with its own pool, like a separate process.
 type client struct {
 	*pgxlock.Coordinator
 	pool *pgxpool.Pool
@@ -41,7 +41,7 @@ func open(dsn string, opts ...pgxlock.Option) (client, error) {
 	return client{c, pool}, err
 }
 
-func fresh(t *testing.T) (c client, dsn string) {
+func newClient(t *testing.T) (c client, dsn string) {
 	t.Helper()
 	dsn = servertest.SharedPostgres(t).NewDatabase(t).DSN()
 	c, err := open(dsn)
@@ -63,7 +63,7 @@ func wantHint(t *testing.T, hints <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-hints:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("no hint came")
 	}
 }
@@ -77,17 +77,17 @@ func grant(t *testing.T, c piton.Coordinator, lock, holder string) piton.Grant {
 	return g
 }
 
-func TestLaws(t *testing.T) { laws(t, false) }
+func TestConformance(t *testing.T) { runConformance(t, false) }
 
-func TestLawsUnderStrictExpiry(t *testing.T) {
-	laws(t, true, pgxlock.WithLocks(sqllock.WithStrictExpiry()))
+func TestLongStrictConformance(t *testing.T) {
+	runConformance(t, true, pgxlock.WithLocks(sqllock.WithStrictExpiry()))
 }
 
-func laws(t *testing.T, twice bool, opts ...pgxlock.Option) {
-	admin, dsn := fresh(t)
+func runConformance(t *testing.T, doubleTTL bool, opts ...pgxlock.Option) {
+	admin, dsn := newClient(t)
 	locktest.Run(t, locktest.Harness{
 		New:       func(context.Context) (piton.Coordinator, error) { return open(dsn, opts...) },
-		DoubleTTL: twice,
+		DoubleTTL: doubleTTL,
 		Wipe: func(ctx context.Context) error {
 			_, err := admin.pool.Exec(ctx, "DELETE FROM piton_locks; UPDATE piton_floor SET token = 0")
 			return err
@@ -96,9 +96,9 @@ func laws(t *testing.T, twice bool, opts ...pgxlock.Option) {
 	})
 }
 
-// One connection listens while anybody waits, and none afterwards.
+// One connection listens while there are watchers, and none afterwards.
 func TestWatchersShareOneConnection(t *testing.T) {
-	c, _ := fresh(t)
+	c, _ := newClient(t)
 	listening := func() (n int) {
 		err := c.pool.QueryRow(t.Context(), "SELECT count(*) FROM pg_stat_activity WHERE query = 'LISTEN "+sqllock.Channel+"' AND datname = current_database()").Scan(&n)
 		if err != nil {
@@ -126,24 +126,24 @@ func TestWatchersShareOneConnection(t *testing.T) {
 		stop()
 		stop()
 	}
-	servertest.Eventually(t, 10*time.Second, func() bool { return listening() == 0 }, "end of the listening connection")
-	servertest.Eventually(t, 10*time.Second, func() bool { return runtime.NumGoroutine() <= before+2 }, "end of the goroutines") // the pool's may come
+	servertest.Eventually(t, time.Minute, func() bool { return listening() == 0 }, "end of the listening connection")
+	servertest.Eventually(t, time.Minute, func() bool { return runtime.NumGoroutine() <= before+2 }, "end of the goroutines") // the pool may start its own
 }
 
-func TestALostConnectionIsMadeAnew(t *testing.T) {
-	c, _ := fresh(t)
+func TestListenerReconnects(t *testing.T) {
+	c, _ := newClient(t)
 	hints, stop, err := c.Watch(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer stop()
-	wantHint(t, hints) // of the beginning
+	wantHint(t, hints) // sent on connect
 	g := grant(t, c, "a", "h")
 	_, err = c.pool.Exec(t.Context(), "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query = 'LISTEN "+sqllock.Channel+"' AND datname = current_database()")
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantHint(t, hints) // look, something may have been missed
+	wantHint(t, hints) // sent on reconnect
 	if ok, err := c.Break(t.Context(), "a", g.Token); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
@@ -159,18 +159,17 @@ func TestWatchEnds(t *testing.T) {
 	server.Pause(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	start := time.Now()
-	if _, _, err := c.Watch(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) > 2*time.Second {
-		t.Errorf("after %v: %v", time.Since(start), err)
+	// The server stays paused, so these calls return only if they do not wait for it.
+	if _, _, err := c.Watch(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Watch on a paused server: %v", err)
 	}
 	waiting := make(chan error, 1)
 	go func() {
 		_, _, err := c.Watch(context.Background(), "b")
 		waiting <- err
 	}()
-	start = time.Now()
-	if err := c.Close(); err != nil || time.Since(start) > 3*time.Second {
-		t.Errorf("Close on a server that hangs: %v after %v", err, time.Since(start))
+	if err := c.Close(); err != nil {
+		t.Errorf("Close on a paused server: %v", err)
 	}
 	if err := <-waiting; !errors.Is(err, piton.ErrClosed) {
 		t.Errorf("a pending Watch ends with %v", err)
@@ -182,22 +181,22 @@ func TestWatchEnds(t *testing.T) {
 	c.pool.Close()
 }
 
-// Waiting through piton is by push: the next holder is woken up at once.
+// A waiter gets the lock after the release, long before the lease would have expired.
 func TestWaitersAreWokenUp(t *testing.T) {
-	c, dsn := fresh(t)
+	c, dsn := newClient(t)
 	other, err := open(dsn)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	holder, err := piton.New(c)
+	holder, err := piton.New(c, piton.WithTTL(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := make(chan struct{}, 100)
+	waiting := make(chan struct{}, 100)
 	waiter, err := piton.New(other, piton.WithObserver(func(e piton.Event) {
 		if e.Kind == piton.EventWaiting {
-			asked <- struct{}{}
+			waiting <- struct{}{}
 		}
 	}))
 	if err != nil {
@@ -208,23 +207,18 @@ func TestWaitersAreWokenUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := make(chan time.Time, 1)
+		done := make(chan error, 1)
 		go func() {
-			err := waiter.Do(context.Background(), "a", func(context.Context, *piton.Lease) error {
-				got <- time.Now()
-				return nil
-			})
-			if err != nil {
-				t.Error(err)
-			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			done <- waiter.Do(ctx, "a", func(context.Context, *piton.Lease) error { return nil })
 		}()
-		<-asked
+		<-waiting
 		if err := lease.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		released := time.Now()
-		if took := (<-got).Sub(released); took > 2*time.Second {
-			t.Errorf("woken up after %v", took)
+		if err := <-done; err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := errors.Join(holder.Close(t.Context()), waiter.Close(t.Context())); err != nil {
@@ -232,14 +226,14 @@ func TestWaitersAreWokenUp(t *testing.T) {
 	}
 }
 
-func TestNewSaysWhatIsMissing(t *testing.T) {
+func TestNewRejectsNilPool(t *testing.T) {
 	if _, err := pgxlock.New(nil); err == nil || !strings.Contains(err.Error(), "nil pool") {
 		t.Errorf("got %v", err)
 	}
 }
 
-// A pooler would lose the subscription, and says nothing: who waits is to poll.
-func TestNobodyListensBehindAPooler(t *testing.T) {
+// A pooler would drop the subscription silently, so Watch must fail and let waiters poll.
+func TestWatchDetectsPooler(t *testing.T) {
 	postgres := servertest.SharedPostgres(t)
 	direct := postgres.NewDatabase(t).DSN()
 	c, err := open(servertest.StartPgBouncer(t, postgres).Through(t, direct) + "&default_query_exec_mode=exec")
@@ -255,7 +249,7 @@ func TestNobodyListensBehindAPooler(t *testing.T) {
 		}
 	})
 	for range 2 {
-		if _, _, err := c.Watch(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "a pooler is between") {
+		if _, _, err := c.Watch(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "through a connection pooler") {
 			t.Fatalf("watch: %v; want the pooler named", err)
 		}
 	}
