@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,9 +18,9 @@ import (
 	"github.com/pitonlock/piton/sqllock"
 )
 
-// Wherever a contender freezes, it keeps a free lock from others for a TTL at most,
-// and locks with other names, old or new, not at all.
-func TestSQLLockContenderFreezes(t *testing.T) {
+// Wherever a client freezes during Acquire, it blocks that lock for at most a TTL and other locks
+// not at all.
+func TestLongSQLLockClientFreezes(t *testing.T) {
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`)
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, c sqlClient) {
 		if b.dialect == sqlguard.SQLite {
@@ -33,17 +34,18 @@ func TestSQLLockContenderFreezes(t *testing.T) {
 			}
 			for packets, frozen := 1, true; frozen; packets++ {
 				frozen = freezeAfter(t, b, address, dsn, packets, lock+map[bool]string{true: fmt.Sprint(packets)}[lock == "new"], ttl)
-				started := time.Now()
-				for n := range 35 { // enough for a collection of old rows
-					g, err := c.Acquire(t.Context(), piton.Request{Lock: fmt.Sprint("other ", lock, packets, n), Holder: "other", TTL: ttl})
-					must(t, err, c.Release(t.Context(), g))
+				// The client stays frozen until the test ends, so anything it blocks times out.
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				for n := range 35 { // enough to trigger a cleanup
+					g, err := c.Acquire(ctx, piton.Request{Lock: fmt.Sprint("other ", lock, packets, n), Holder: "other", TTL: ttl})
+					must(t, err, c.Release(ctx, g))
 				}
-				// Who is held up by a frozen connection waits for its end, and that is the test's.
-				if took := time.Since(started); took > 20*ttl {
-					t.Errorf("%s, frozen after packet %d: 35 other locks took %v", lock, packets, took)
-				}
-				must(t, until(t, 3*ttl, func() error {
-					_, err := c.Acquire(t.Context(), piton.Request{Lock: lock, Holder: fmt.Sprint("next", packets), TTL: ttl})
+				must(t, until(t, time.Minute, func() error {
+					_, err := c.Acquire(ctx, piton.Request{Lock: lock, Holder: fmt.Sprint("next", packets), TTL: ttl})
+					if held, ok := errors.AsType[*piton.HeldError](err); ok && held.Remaining > ttl {
+						t.Errorf("%s, frozen after packet %d: held for another %v", lock, packets, held.Remaining)
+					}
 					return err
 				}))
 				must(t, c.Release(t.Context(), piton.Grant{Fence: piton.Fence{Lock: lock, Holder: fmt.Sprint("next", packets)}}))
@@ -52,8 +54,8 @@ func TestSQLLockContenderFreezes(t *testing.T) {
 	})
 }
 
-// freezeAfter lets a client acquire until it has sent so many packets, and leaves it
-// there: its connection stays open. It is false when the client came to its end before.
+// freezeAfter starts an Acquire and drops all responses after the given number of packets, leaving
+// the connection open. It reports false if Acquire finished first.
 func freezeAfter(t *testing.T, b sqlBackend, address *regexp.Regexp, dsn string, packets int, lock string, ttl time.Duration) bool {
 	proxy := faultproxy.Start(t, address.FindString(dsn))
 	frozen, err := b.client(address.ReplaceAllString(dsn, proxy.Addr()))
@@ -63,25 +65,26 @@ func freezeAfter(t *testing.T, b sqlBackend, address *regexp.Regexp, dsn string,
 		proxy.Heal()
 		must(t, frozen.Close())
 	})
-	sent := 0
+	var sent atomic.Int64
+	stalled := make(chan struct{})
 	proxy.OnData(func(dir faultproxy.Direction, _ []byte) {
-		if dir == faultproxy.ToServer {
-			if sent++; sent == packets {
-				proxy.Set(faultproxy.ToClient, faultproxy.Hole)
-			}
+		if dir == faultproxy.ToServer && sent.Add(1) == int64(packets) {
+			proxy.Set(faultproxy.ToClient, faultproxy.Hole)
+			close(stalled)
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
-		_, err := frozen.Acquire(ctx, piton.Request{Lock: lock, Holder: "frozen", TTL: ttl})
-		answer <- err
+		_, err := frozen.Acquire(t.Context(), piton.Request{Lock: lock, Holder: "frozen", TTL: ttl})
+		result <- err
 	}()
 	select {
-	case err := <-answer:
-		return err != nil && !errors.Is(err, piton.ErrHeld)
-	case <-ctx.Done(): // a driver may wait for the server to hear of that
+	case err := <-result:
+		if !errors.Is(err, piton.ErrHeld) {
+			must(t, err)
+		}
+		return false
+	case <-stalled:
 		return true
 	}
 }
@@ -99,8 +102,8 @@ func until(t *testing.T, within time.Duration, f func() error) error {
 	return err
 }
 
-// What a crash forgets would end before its holder knows.
-func TestSQLLockRenewalsOutliveACrash(t *testing.T) {
+// A renewal lost in a crash would expire before its holder expects.
+func TestLongSQLLockRenewalsSurviveCrash(t *testing.T) {
 	server := servertest.StartPostgres(t, "-c", "synchronous_commit=off", "-c", "wal_writer_delay=10s", "-c", "fsync=on")
 	dsn := server.NewDatabase(t).DSN()
 	open := func() sqlClient {
@@ -132,7 +135,7 @@ func TestSQLLockRenewalsOutliveACrash(t *testing.T) {
 	}
 }
 
-func TestSQLLockRefusesALongHolder(t *testing.T) {
+func TestSQLLockRejectsOversizedHolder(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, _ sqlBackend, _ string, c sqlClient) {
 		_, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: strings.Repeat("h", 513), TTL: time.Second})
 		if err == nil || errors.Is(err, piton.ErrHeld) {

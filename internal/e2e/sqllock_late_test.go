@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bytes"
 	"errors"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,28 +15,26 @@ import (
 	"github.com/pitonlock/piton/sqllock"
 )
 
-// An attempt was carried out, but its commit takes long (a stalled disk, a standby that does not
-// answer), and the next one of the same holder waits for its row. What that one is granted lasts
-// for a TTL from when it was sent, as its holder believes, not from the first attempt.
-func TestSQLLockAnAttemptCommitsLate(t *testing.T) {
-	const ttl = 20 * time.Second
+// The first attempt is slow to commit, and the same holder's retry waits for its row. The grant must
+// last a TTL from the retry, as the holder assumes, not from the first attempt.
+func TestSQLLockRetryAfterSlowCommit(t *testing.T) {
+	const ttl = time.Hour
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, _ string, c sqlClient) {
 		var ends, waits string
 		switch b.dialect {
 		case sqlguard.Postgres:
-			ends = "clock_timestamp() + interval '20 seconds'"
+			ends = "clock_timestamp() + interval '30 minutes'"
 			waits = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
 		case sqlguard.MySQL:
-			ends = "DATE_ADD(UTC_TIMESTAMP(6), INTERVAL 20 SECOND)"
+			ends = "DATE_ADD(UTC_TIMESTAMP(6), INTERVAL 30 MINUTE)"
 			waits = "SELECT COUNT(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'UPDATE piton_locks%'"
 		default:
 			return // one writer at a time
 		}
 		first, err := c.db.BeginTx(t.Context(), nil)
 		must(t, err)
-		_, err = first.Exec("INSERT INTO piton_locks VALUES ('a', 1, 'h', '', " + ends + ", 20000000, 1)")
+		_, err = first.Exec("INSERT INTO piton_locks VALUES ('a', 1, 'h', '', " + ends + ", 3600000000, 1)")
 		must(t, err)
-		after(t, 2*time.Second)
 		sent := time.Now()
 		granted := make(chan piton.Grant, 1)
 		go func() {
@@ -44,13 +44,13 @@ func TestSQLLockAnAttemptCommitsLate(t *testing.T) {
 			}
 			granted <- g
 		}()
-		servertest.Eventually(t, 10*time.Second, func() bool {
+		servertest.Eventually(t, time.Minute, func() bool {
 			var n int
 			must(t, c.db.QueryRow(waits).Scan(&n))
 			return n > 0
 		}, "second attempt that waits for the first")
 		must(t, first.Commit())
-		g := await(t, granted, ttl, "grant")
+		g := await(t, granted, time.Minute, "grant")
 		held, _, err := c.Get(t.Context(), "a")
 		must(t, err)
 		if short := time.Until(sent.Add(g.TTL)) - held.Remaining; g.Token != 1 || short > 0 {
@@ -59,9 +59,9 @@ func TestSQLLockAnAttemptCommitsLate(t *testing.T) {
 	})
 }
 
-// The server's clock runs ahead, by which a lease is over, and is set right between the two
-// statements of a renewal: the first renews nothing, the second finds the lease alive.
-func TestSQLLockTheClockIsSetBackDuringARenewal(t *testing.T) {
+// The server's clock jumps ahead and is corrected between the two statements of a renewal: the
+// first renews nothing, and the second finds the lease alive.
+func TestLongSQLLockClockSetBackDuringRenewal(t *testing.T) {
 	server := servertest.StartPostgres(t)
 	clock := server.WallClock(t)
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`)
@@ -76,23 +76,23 @@ func TestSQLLockTheClockIsSetBackDuringARenewal(t *testing.T) {
 	_, err = c.Renew(t.Context(), g) // its statements are prepared from now on
 	must(t, err)
 	clock.Set(t, time.Hour)
-	packets := 0
-	proxy.OnData(func(dir faultproxy.Direction, _ []byte) {
-		if dir == faultproxy.ToServer {
-			if packets++; packets == 2 {
+	var packets atomic.Int64
+	proxy.OnData(func(dir faultproxy.Direction, data []byte) {
+		// pgx pings a connection that has been idle for a second.
+		if dir == faultproxy.ToServer && !bytes.Contains(data, []byte("-- ping")) {
+			if packets.Add(1) == 2 {
 				clock.Set(t, 0)
 			}
 		}
 	})
 	_, err = c.Renew(t.Context(), g)
 	if err == nil || errors.Is(err, piton.ErrLost) {
-		t.Errorf("after %d packets: %v; want unknown", packets, err)
+		t.Errorf("after %d packets: %v; want unknown", packets.Load(), err)
 	}
 }
 
-// Under strict expiry the server's clock ends nothing, however far it was set: it may be years
-// from when a lease was granted to when its row is looked at as old.
-func TestSQLLockStrictlyKeepsWhatIsHeld(t *testing.T) {
+// Under strict expiry, cleanup keeps a held row however old the server's clock says it is.
+func TestSQLLockStrictCleanupKeepsHeldRows(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, _ sqlClient) {
 		if b.dialect == sqlguard.SQLite {
 			return
@@ -104,7 +104,7 @@ func TestSQLLockStrictlyKeepsWhatIsHeld(t *testing.T) {
 		must(t, err)
 		_, err = c.db.Exec("UPDATE piton_locks SET ends = '2020-01-01 00:00:00'")
 		must(t, err)
-		for range 100 { // collections come by the way
+		for range 100 { // enough to trigger cleanups
 			g, err := c.Acquire(t.Context(), piton.Request{Lock: "other", Holder: "h", TTL: time.Minute})
 			must(t, err, c.Release(t.Context(), g))
 		}

@@ -12,8 +12,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// In databases whose texts ignore case and blanks at the end, know fewer letters, or are
-// sorted as people do, names of locks are distinct, and in the order of their bytes.
+// Lock names stay distinct and sort by bytes, whatever the database's collation and encoding.
 func TestSQLLockNamesOnEveryCollation(t *testing.T) {
 	inMariaDB := func(set, collation string) func(t *testing.T) string {
 		return func(t *testing.T) string {
@@ -25,7 +24,7 @@ func TestSQLLockNamesOnEveryCollation(t *testing.T) {
 	for _, one := range []struct {
 		name, backend string
 		create        func(t *testing.T) (dsn string)
-		confused      string // a table t of such texts has 'a' where this is true
+		condition     string // true for v = 'a' only if the collation is in effect
 	}{
 		{"utf8mb4_unicode_ci", "mariadb-found-rows", inMariaDB("utf8mb4", "utf8mb4_unicode_ci"), "v = 'A '"},
 		{"latin1_swedish_ci", "mariadb-found-rows", inMariaDB("latin1", "latin1_swedish_ci"), "v = 'A '"},
@@ -36,14 +35,14 @@ func TestSQLLockNamesOnEveryCollation(t *testing.T) {
 			dsn := one.create(t)
 			for _, b := range sqlBackends {
 				if b.name == one.backend {
-					namesAreExact(t, b, dsn, one.confused)
+					checkNamesAreExact(t, b, dsn, one.condition)
 				}
 			}
 		})
 	}
 }
 
-func namesAreExact(t *testing.T, b sqlBackend, dsn, confused string) {
+func checkNamesAreExact(t *testing.T, b sqlBackend, dsn, condition string) {
 	c, err := b.client(dsn)
 	must(t, err, c.Migrate(t.Context()))
 	defer func() { must(t, c.Close()) }()
@@ -52,19 +51,19 @@ func namesAreExact(t *testing.T, b sqlBackend, dsn, confused string) {
 		must(t, err)
 	}
 	var found int
-	if err := c.db.QueryRowContext(t.Context(), "SELECT COUNT(*) FROM t WHERE "+confused).Scan(&found); err != nil || found != 1 {
-		t.Fatalf("%d rows where %s, %v; the database has not this collation", found, confused, err)
+	if err := c.db.QueryRowContext(t.Context(), "SELECT COUNT(*) FROM t WHERE "+condition).Scan(&found); err != nil || found != 1 {
+		t.Fatalf("%d rows where %s, %v; the collation is not in effect", found, condition, err)
 	}
-	for _, law := range locktest.Guarantees {
-		if law.Name != "OddNames" {
+	for _, guarantee := range locktest.Guarantees {
+		if guarantee.Name != "OddNames" {
 			continue
 		}
-		r := locktest.CheckGuarantee(t.Context(), law, locktest.Harness{
+		r := locktest.CheckGuarantee(t.Context(), guarantee, locktest.Harness{
 			New:       func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
 			Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 		})
 		if r.Err != nil || r.NotApplicable {
-			t.Errorf("not promised: %v, %v", r.NotApplicable, r.Err)
+			t.Errorf("not applicable: %v, %v", r.NotApplicable, r.Err)
 		}
 	}
 	var grants []piton.Grant
@@ -91,10 +90,9 @@ func inPostgres(options string) func(t *testing.T) (dsn string) {
 	}
 }
 
-// Where a connection's encoding is not that of Go's texts, a name is another one than to those who
-// have it right, and both would hold the lock, or a storage would let in a stale holder.
-func TestNamesInAnOldEncoding(t *testing.T) {
-	pgx, dsn := sqlBackends[0], inPostgres("ENCODING 'LATIN1' LOCALE 'C'")(t) // lib/pq always says what it sends
+// Clients with different encodings would disagree on lock names, so Migrate rejects the connection.
+func TestMigrateRejectsLegacyClientEncoding(t *testing.T) {
+	pgx, dsn := sqlBackends[0], inPostgres("ENCODING 'LATIN1' LOCALE 'C'")(t) // lib/pq always sets UTF8
 	migrate := func(dsn string) (locks, marks error) {
 		c, err := pgx.client(dsn)
 		must(t, err)
@@ -104,14 +102,14 @@ func TestNamesInAnOldEncoding(t *testing.T) {
 		return c.Migrate(t.Context()), guard.Migrate(t.Context())
 	}
 	locks, marks := migrate(dsn)
-	wantLine(t, "locks by a connection in LATIN1", locks, "client_encoding is LATIN1", "two would hold one lock", "add client_encoding=UTF8")
+	wantLine(t, "locks by a connection in LATIN1", locks, "client_encoding is LATIN1", "alters lock names", "add client_encoding=UTF8")
 	wantLine(t, "marks by a connection in LATIN1", marks, "client_encoding is LATIN1", "stale writes would pass", "add client_encoding=UTF8")
 	locks, marks = migrate(dsn + "&client_encoding=UTF8")
 	must(t, locks, marks)
 }
 
-// A label that the database has no letters for is no reason to refuse a lock.
-func TestSQLLockOwnersInAnOldEncoding(t *testing.T) {
+// An owner label that the database cannot encode must not fail the acquisition.
+func TestSQLLockOwnerInLegacyEncoding(t *testing.T) {
 	dsn := inPostgres("ENCODING 'LATIN1' LOCALE 'C'")(t) + "&client_encoding=UTF8"
 	c, err := sqlBackends[0].client(dsn)
 	must(t, err, c.Migrate(t.Context()))

@@ -11,7 +11,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// Users whose search_paths differ have no locks of their own, whoever comes first.
+// Roles with different search_paths never get separate lock tables, whichever migrates first.
 func TestSQLLockHasOneTableInADatabase(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, c sqlClient) {
 		if b.dialect != sqlguard.Postgres {
@@ -57,7 +57,7 @@ func TestSQLLockHasOneTableInADatabase(t *testing.T) {
 			exec("DROP TABLE IF EXISTS public.piton_locks, public.piton_floor, piton_nightly.piton_locks, piton_nightly.piton_floor")
 			var both sync.WaitGroup
 			for _, one := range []sqlClient{c, nightly} {
-				both.Go(func() { _ = one.Migrate(ctx) }) // who is late may be refused
+				both.Go(func() { _ = one.Migrate(ctx) }) // the slower one may fail
 			}
 			both.Wait()
 			var tables int

@@ -26,7 +26,7 @@ func (b sqlBackend) lockDialect() sqllock.Dialect {
 	}[b.dialect]
 }
 
-// sqlClient is a coordinator with connections of its own, as a process has it.
+// sqlClient is a coordinator with its own connections, like a separate process.
 type sqlClient struct {
 	*sqllock.Coordinator
 	db *sql.DB
@@ -49,7 +49,7 @@ func (b sqlBackend) client(dsn string, opts ...sqllock.Option) (sqlClient, error
 	return sqlClient{c, db}, err
 }
 
-// locks is a client on a new database with the tables.
+// locks returns a client on a new, migrated database.
 func (b sqlBackend) locks(t *testing.T) (c sqlClient, dsn string) {
 	t.Helper()
 	dsn = b.dsn(t)
@@ -68,7 +68,7 @@ func eachSQLLock(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string,
 	}
 }
 
-func TestSQLLockLaws(t *testing.T) {
+func TestSQLLockConformance(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, admin sqlClient) {
 		locktest.Run(t, locktest.Harness{
 			New:  func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
@@ -80,12 +80,11 @@ func TestSQLLockLaws(t *testing.T) {
 	})
 }
 
-// Where observation decides instead of the server's clock, the laws are the same, but
-// that a crashed holder is followed later.
-func TestSQLLockStrictLaws(t *testing.T) {
+// Strict expiry gives the same guarantees, except that takeover can take two TTLs.
+func TestLongSQLLockStrictConformance(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, admin sqlClient) {
 		if b.dialect == sqlguard.SQLite {
-			if _, err := b.client(dsn, sqllock.WithStrictExpiry()); err == nil || !strings.Contains(err.Error(), "a clock that nobody sets") {
+			if _, err := b.client(dsn, sqllock.WithStrictExpiry()); err == nil || !strings.Contains(err.Error(), "requires PostgreSQL or MySQL") {
 				t.Errorf("on SQLite: %v", err)
 			}
 			return
@@ -99,8 +98,8 @@ func TestSQLLockStrictLaws(t *testing.T) {
 	})
 }
 
-// A file serves sqllock and sqlitelock at the same time, whoever has made the tables.
-func TestSQLLockSharesAFile(t *testing.T) {
+// sqllock and sqlitelock can share a file, whichever created the tables.
+func TestLongSQLLockSharesFileWithSQLiteLock(t *testing.T) {
 	for _, first := range []string{"sqllock", "sqlitelock"} {
 		t.Run("made by "+first, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "both.db")
@@ -149,7 +148,7 @@ func TestSQLLockRowsAreCollected(t *testing.T) {
 			true:  "UPDATE piton_locks SET ends_boot_ns = ends_boot_ns - 3600000000000 WHERE holder = ''",
 		}[b.dialect == sqlguard.SQLite])
 		must(t, err)
-		for n := range 200 { // collections come by the way
+		for n := range 200 { // enough to trigger cleanups
 			must(t, c.Release(t.Context(), take(fmt.Sprint("new ", n%3))))
 		}
 		var rows int
@@ -165,8 +164,7 @@ func TestSQLLockRowsAreCollected(t *testing.T) {
 	})
 }
 
-// Where statements are not committed by themselves a grant would be none, and a renewal
-// would be rolled back with its connection.
+// Without autocommit, grants and renewals would be rolled back.
 func TestSQLLockNeedsAutocommit(t *testing.T) {
 	for _, b := range sqlBackends {
 		if b.dialect != sqlguard.MySQL {
@@ -183,7 +181,7 @@ func TestSQLLockNeedsAutocommit(t *testing.T) {
 	}
 }
 
-func TestSQLLockSaysWhatIsMissing(t *testing.T) {
+func TestSQLLockSetupErrors(t *testing.T) {
 	for _, b := range sqlBackends {
 		t.Run(b.name, func(t *testing.T) {
 			c, err := b.client(b.dsn(t))
@@ -218,8 +216,7 @@ func TestSQLLockSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// New rows, old rows and collections at once, by several clients: tokens of each
-// lock grow, and nothing but the outcome "unknown" disturbs.
+// Tokens keep growing while several clients insert, update and clean up rows at once.
 func TestSQLLockUnderContention(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, _ sqlClient) {
 		var mu sync.Mutex
@@ -263,7 +260,7 @@ func TestSQLLockRenewsInBatches(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, _ sqlBackend, _ string, c sqlClient) {
 		var grants []piton.Grant
 		for n := range 300 {
-			g, err := c.Acquire(t.Context(), piton.Request{Lock: fmt.Sprintf("%d: \"odd\" \\ 🧗 ", n), Holder: fmt.Sprint("h'", n), TTL: 20 * time.Second})
+			g, err := c.Acquire(t.Context(), piton.Request{Lock: fmt.Sprintf("%d: \"odd\" \\ 🧗 ", n), Holder: fmt.Sprint("h'", n), TTL: 10 * time.Minute})
 			must(t, err)
 			grants = append(grants, g)
 		}
@@ -273,7 +270,7 @@ func TestSQLLockRenewsInBatches(t *testing.T) {
 		other, err := c.Acquire(t.Context(), piton.Request{Lock: grants[8].Lock, Holder: "other", TTL: time.Minute})
 		must(t, err)
 		for i := range grants {
-			grants[i].TTL = time.Minute
+			grants[i].TTL = time.Hour
 		}
 		invalid := grants[9]
 		grants[9].Lock = ""
@@ -297,11 +294,11 @@ func TestSQLLockRenewsInBatches(t *testing.T) {
 			}
 		}
 		for _, g := range []piton.Grant{grants[0], grants[299]} {
-			if held, _, err := c.Get(t.Context(), g.Lock); err != nil || held.Remaining < 50*time.Second {
+			if held, _, err := c.Get(t.Context(), g.Lock); err != nil || held.Remaining < 50*time.Minute {
 				t.Errorf("%q: %v left, %v", g.Lock, held.Remaining, err)
 			}
 		}
-		if held, _, err := c.Get(t.Context(), invalid.Lock); err != nil || held.Remaining > 20*time.Second {
+		if held, _, err := c.Get(t.Context(), invalid.Lock); err != nil || held.Remaining > 10*time.Minute {
 			t.Errorf("not renewed, and %v left, %v", held.Remaining, err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -314,7 +311,7 @@ func TestSQLLockRenewsInBatches(t *testing.T) {
 	})
 }
 
-// Some run their servers with sql_safe_updates, which refuses the statement for many.
+// sql_safe_updates rejects the batch statement, so RenewBatch must fall back.
 func TestSQLLockRenewsUnderSafeUpdates(t *testing.T) {
 	for _, b := range sqlBackends {
 		if b.dialect != sqlguard.MySQL {
@@ -339,9 +336,8 @@ func TestSQLLockRenewsUnderSafeUpdates(t *testing.T) {
 	}
 }
 
-// Behind a pooler each transaction may be another connection. The drivers are told
-// not to prepare a statement in one and use it in the next.
-func TestSQLLockBehindATransactionPooler(t *testing.T) {
+// Behind a pooler each transaction may use another connection, so prepared statements are off.
+func TestLongSQLLockBehindPooler(t *testing.T) {
 	postgres := servertest.SharedPostgres(t)
 	pooler := servertest.StartPgBouncer(t, postgres)
 	for _, b := range sqlBackends {
