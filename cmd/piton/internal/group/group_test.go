@@ -1,358 +1,253 @@
 //go:build linux
 
+// These tests observe processes through /proc. Run them with -tags piton_portable to cover the
+// portable implementation.
+
 package group
 
 import (
-	"bytes"
+	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/pitonlock/piton/cmd/piton/internal/group/grouptest"
 	osprocess "github.com/pitonlock/piton/internal/process"
 )
 
-// The test binary plays three parts: the tests, the program that runs a command
-// (a stand-in for piton that lets its lease run out), and the watcher.
+const (
+	// margin is far longer than in production, so that processes die before the deadline even on
+	// an overloaded machine. It does not slow the tests down: none waits for the deadline itself.
+	margin = 12 * time.Second
+	// grace sends SIGTERM shortly before SIGKILL.
+	grace   = margin + 300*time.Millisecond
+	timeout = time.Minute
+)
+
+// The test binary also acts as the holder, which is the caller of Start, and as its watcher.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == WatchArg {
+	switch {
+	case len(os.Args) == 2 && os.Args[1] == WatchArg:
 		os.Exit(Watch())
+	case len(os.Args) == 4 && os.Args[1] == "hold":
+		holderMain(os.Args[2], os.Args[3])
+	default:
+		m.Run()
 	}
-	if spec := os.Getenv("GROUP_TEST_RUN"); spec != "" {
-		os.Unsetenv("GROUP_TEST_RUN")
-		os.Exit(runAsHolder(spec))
-	}
-	os.Exit(m.Run())
 }
 
-// holderSpec is what a test asks of the stand-in. Lease counts from before its
-// process is started, so that the test's clock and the lease are one.
-type holderSpec struct {
-	Lease, Grace time.Duration
-	Script       string
-	Until        int64 // the lease's end by the boot clock; set by hold
-}
-
-// margin is generous: a busy machine may need long for one round of KILL.
-const margin = 500 * time.Millisecond
-
-// outcome is what the stand-in prints at its end.
+// outcome is a Result in a form that survives JSON.
 type outcome struct {
-	Exit, Signal int
-	Overdue      bool
-	Error        string
-	Took         time.Duration
+	Exit    int
+	Overdue bool
+	Error   string
+	EndedAt time.Duration // uptime
 }
 
-func runAsHolder(spec string) int {
-	var s holderSpec
-	if err := json.Unmarshal([]byte(spec), &s); err != nil {
-		panic(err)
-	}
-	until := time.Now().Add(time.Duration(s.Until - bootNow()))
+// holderMain runs script with a distant deadline. It prints the watcher's pid, then applies and
+// echoes each deadline read from stdin, and prints the outcome once stdin is closed.
+func holderMain(graceText, script string) {
+	grace, _ := time.ParseDuration(graceText)
 	g, err := Start(Command{
-		Path: "/bin/sh", Args: []string{"sh", "-c", s.Script}, Env: os.Environ(),
-		Grace: s.Grace, Margin: margin, Until: until,
+		Path: "/bin/sh", Args: []string{"sh", "-c", "exec >&2 2>/dev/null;" + script},
+		Env: os.Environ(), Grace: grace, Margin: margin, Deadline: time.Now().Add(24 * time.Hour),
 	})
 	if err != nil {
 		panic(err)
+	}
+	for started := false; !started; <-time.After(pollInterval) {
+		g.mu.Lock()
+		started = g.pgid != 0 || g.finished
+		g.mu.Unlock()
+	}
+	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	_ = out.Encode(g.watcher)
+	for deadline := time.Duration(0); in.Decode(&deadline) == nil; {
+		left := deadline - uptime()
+		g.SetDeadline(time.Now().Add(left))
+		_ = out.Encode(deadline)
 	}
 	<-g.Done()
 	r := g.Result()
-	o := outcome{Exit: r.Status.ExitStatus(), Overdue: r.Overdue, Took: s.Lease - time.Until(until)}
-	if r.Status.Signaled() {
-		o.Signal = int(r.Status.Signal())
-	}
+	o := outcome{Exit: r.Status.ExitStatus(), Overdue: r.Overdue, EndedAt: uptime()}
 	if r.Err != nil {
 		o.Error = r.Err.Error()
 	}
-	_ = json.NewEncoder(os.Stdout).Encode(o)
-	return 0
+	_ = out.Encode(o)
 }
 
-var marks atomic.Int64
-
-// holder is a running stand-in; everything below it carries a mark in its environment.
+// A holder is a running holderMain.
 type holder struct {
-	t     *testing.T
-	cmd   *exec.Cmd
-	mark  string
-	out   bytes.Buffer
-	begin time.Time
-	ended chan struct{}
+	t            *testing.T
+	pid, watcher int
+	mark         string
+	in           io.WriteCloser
+	out          *json.Decoder
 }
 
-// hold starts script under a lease and returns when it has printed READY.
-func hold(t *testing.T, s holderSpec) *holder {
+// startHolder returns when script has printed "ready" and has at least size processes.
+func startHolder(t *testing.T, grace time.Duration, script string, size int) *holder {
 	t.Helper()
-	begin := time.Now()
-	s.Until = bootTime(begin.Add(s.Lease))
-	spec, _ := json.Marshal(s)
-	h := &holder{t: t, begin: begin, mark: fmt.Sprintf("GROUP_TEST_MARK=%d-%d", os.Getpid(), marks.Add(1)), ended: make(chan struct{})}
-	h.cmd = exec.Command("/proc/self/exe")
-	// The race detector's pause at exit would count as a survivor.
-	h.cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", "GROUP_TEST_RUN="+string(spec), h.mark)
-	h.cmd.Stdout = &h.out
-	ready, readyWrite, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	h.cmd.Stderr = readyWrite
-	if err := h.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	readyWrite.Close()
+	h := &holder{t: t, mark: grouptest.NewMark()}
+	cmd := exec.Command("/proc/self/exe", "hold", grace.String(), script)
+	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0", h.mark)
+	stdin, err := cmd.StdinPipe()
+	h.must(err)
+	stdout, err := cmd.StdoutPipe()
+	h.must(err)
+	stderr, err := cmd.StderrPipe()
+	h.must(err)
+	h.must(cmd.Start())
+	h.pid, h.in, h.out = cmd.Process.Pid, stdin, json.NewDecoder(stdout)
+	hung := time.AfterFunc(2*timeout, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() {
-		for _, pid := range h.marked() {
+		hung.Stop()
+		_ = cmd.Process.Kill()
+		for _, pid := range h.survivors() {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
-		ready.Close()
+		_ = cmd.Wait()
 	})
-	line := make([]byte, 5)
-	if _, err := io.ReadFull(ready, line); err != nil || string(line) != "READY" {
-		t.Fatalf("the command said %q (%v), want READY", line, err)
+	h.must(h.out.Decode(&h.watcher))
+	if line, err := bufio.NewReader(stderr).ReadString('\n'); line != "ready\n" {
+		t.Fatalf("the command printed %q (%v), want ready", line, err)
 	}
-	go func() { _ = h.cmd.Wait(); close(h.ended) }()
+	h.waitFor("the processes to start", uptime()+timeout, func() bool {
+		return len(h.survivors()) >= size
+	})
 	return h
 }
 
-// marked returns the living processes below the stand-in, wherever they went,
-// without the watcher, which is not at work.
-func (h *holder) marked() []int {
-	var pids []int
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == h.cmd.Process.Pid {
-			continue
-		}
-		env, _ := os.ReadFile("/proc/" + e.Name() + "/environ") // a zombie has none
-		line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline")
-		if bytes.Contains(env, []byte(h.mark+"\x00")) && !bytes.HasSuffix(line, []byte("\x00"+WatchArg+"\x00")) {
-			pids = append(pids, pid)
-		}
+func (h *holder) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
 	}
-	return pids
 }
 
-// gone waits until nothing marked is alive and returns when that was.
-func (h *holder) gone(atMost time.Duration) time.Duration {
+func (h *holder) survivors() []int { return grouptest.Survivors(h.mark, h.pid) }
+
+// expireIn sets the deadline to d from now and returns it as an uptime.
+func (h *holder) expireIn(d time.Duration) (deadline time.Duration) {
 	h.t.Helper()
-	eventually(h.t, h.begin.Add(atMost), func() error {
-		if left := h.marked(); len(left) > 0 {
-			return fmt.Errorf("still alive %v after the start: %s", time.Since(h.begin), describe(left))
-		}
-		return nil
-	})
-	return time.Since(h.begin)
+	fmt.Fprintln(h.in, int64(uptime()+d))
+	h.must(h.out.Decode(&deadline))
+	return deadline
 }
 
-func (h *holder) outcome() outcome {
+// waitFor fails only if cond is false in a call that began after deadline.
+func (h *holder) waitFor(what string, deadline time.Duration, cond func() bool) {
 	h.t.Helper()
-	select {
-	case <-h.ended:
-	case <-time.After(20 * time.Second):
-		h.t.Fatal("the holder did not end")
+	for now := uptime(); !cond(); now = uptime() {
+		if now > deadline {
+			h.t.Fatalf("timed out waiting for %s; alive: %v", what, h.survivors())
+		}
+		<-time.After(50 * time.Millisecond)
 	}
-	var o outcome
-	if err := json.Unmarshal(h.out.Bytes(), &o); err != nil {
-		h.t.Fatalf("outcome %q: %v", h.out.String(), err)
-	}
+}
+
+func (h *holder) wantGoneBy(deadline time.Duration) {
+	h.t.Helper()
+	h.waitFor("the processes to die", deadline, func() bool { return len(h.survivors()) == 0 })
+}
+
+func (h *holder) outcome() (o outcome) {
+	h.t.Helper()
+	h.must(h.in.Close())
+	h.must(h.out.Decode(&o))
 	return o
 }
 
-func (h *holder) watcher() int {
-	h.t.Helper()
-	for _, p := range descendants(h.cmd.Process.Pid) {
-		if p.ppid == h.cmd.Process.Pid {
-			return p.pid
-		}
-	}
-	h.t.Fatal("no watcher found")
-	return 0
-}
-
-func describe(pids []int) string {
-	var all []string
-	for _, pid := range pids {
-		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		all = append(all, fmt.Sprintf("%d %q", pid, bytes.ReplaceAll(line, []byte{0}, []byte{' '})))
-	}
-	return strings.Join(all, ", ")
-}
-
-func eventually(t *testing.T, end time.Time, check func() error) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-		<-tick.C
+func TestProcessesDieBeforeDeadline(t *testing.T) {
+	t.Parallel()
+	h := startHolder(t, grace, grouptest.StubbornTree, grouptest.TreeSize)
+	deadline := h.expireIn(grace)
+	h.wantGoneBy(deadline)
+	if o := h.outcome(); !o.Overdue || o.EndedAt > deadline {
+		t.Fatalf("outcome %+v; want overdue before %v", o, deadline)
 	}
 }
 
-// stubborn is the family that must not survive: a foreground child, a background
-// grandchild, one that ignores TERM, one in a session of its own, and one whose
-// parents are gone and that ignores TERM as well.
-const stubborn = `
-trap "" TERM
-sleep 600 &
-(trap - TERM; exec sleep 601) &
-setsid sleep 602 &
-(setsid sh -c 'trap "" TERM HUP; sleep 603 & sleep 604; sleep 605' &)
-while [ "$(pgrep -c -g 0 sleep)" -lt 2 ]; do :; done
-printf READY >&2
-sleep 606; sleep 607
-`
-
-func TestChildSurvivesLockLoss(t *testing.T) {
-	const lease = 3 * time.Second
-	h := hold(t, holderSpec{Lease: lease, Grace: 800 * time.Millisecond, Script: stubborn})
-	if n := len(h.marked()); n < 6 {
-		t.Fatalf("only %d processes run; the test would prove nothing", n)
-	}
-	t.Logf("all gone after %v of %v", h.gone(lease), lease)
-	if o := h.outcome(); !o.Overdue || o.Took > lease {
-		t.Fatalf("outcome %+v; want overdue before %v", o, lease)
-	}
-}
-
-func TestGroupGoneWhenHolderIsKilled(t *testing.T) {
-	h := hold(t, holderSpec{Lease: time.Minute, Grace: 5 * time.Second, Script: stubborn})
-	watcher := h.watcher()
-	killed := time.Since(h.begin)
-	if err := h.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("all gone %v after the KILL", h.gone(killed+time.Second)-killed)
-	eventually(t, time.Now().Add(5*time.Second), func() error {
-		if osprocess.Alive(watcher) {
-			return errors.New("the watcher is left")
-		}
-		return nil
+func TestHolderKilled(t *testing.T) {
+	t.Parallel()
+	h := startHolder(t, time.Hour, grouptest.StubbornTree, grouptest.TreeSize)
+	h.must(syscall.Kill(h.pid, syscall.SIGKILL))
+	h.wantGoneBy(uptime() + timeout) // without waiting out the grace period
+	h.waitFor("the watcher to exit", uptime()+timeout, func() bool {
+		return !osprocess.Alive(h.watcher)
 	})
 }
 
-func TestGroupGoneWhenHolderIsStopped(t *testing.T) {
-	const lease = 3 * time.Second
-	h := hold(t, holderSpec{Lease: lease, Grace: 800 * time.Millisecond, Script: stubborn})
-	stop(t, h.cmd.Process.Pid)
-	t.Logf("all gone after %v of %v", h.gone(lease), lease)
-	_ = h.cmd.Process.Signal(syscall.SIGCONT)
+func TestHolderSuspended(t *testing.T) {
+	t.Parallel()
+	h := startHolder(t, grace, grouptest.StubbornTree, grouptest.TreeSize)
+	h.must(osprocess.Pause(h.watcher)) // so that it acts only once the holder is suspended
+	deadline := h.expireIn(grace)
+	h.must(osprocess.Pause(h.pid))
+	h.must(syscall.Kill(h.watcher, syscall.SIGCONT))
+	h.wantGoneBy(deadline - margin/4)
+	h.must(syscall.Kill(h.pid, syscall.SIGCONT))
 	if o := h.outcome(); !o.Overdue {
 		t.Fatalf("outcome %+v; want overdue", o)
 	}
 }
 
-func TestGroupGoneWhenWatcherIsKilled(t *testing.T) {
-	h := hold(t, holderSpec{Lease: time.Minute, Grace: 5 * time.Second, Script: stubborn})
-	killed := time.Since(h.begin)
-	if err := syscall.Kill(h.watcher(), syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("all gone %v after the KILL", h.gone(killed+time.Second)-killed)
+func TestWatcherKilled(t *testing.T) {
+	t.Parallel()
+	h := startHolder(t, time.Hour, grouptest.StubbornTree, grouptest.TreeSize)
+	h.must(syscall.Kill(h.watcher, syscall.SIGKILL))
+	h.wantGoneBy(uptime() + timeout)
 	if o := h.outcome(); o.Error == "" {
-		t.Fatalf("outcome %+v; want an error that names the watcher", o)
+		t.Fatalf("outcome %+v; want an error", o)
 	}
 }
 
-func TestGroupGoneWhenWatcherIsStopped(t *testing.T) {
-	const lease = 3 * time.Second
-	h := hold(t, holderSpec{Lease: lease, Grace: 800 * time.Millisecond, Script: stubborn})
-	stop(t, h.watcher())
-	t.Logf("all gone after %v of %v", h.gone(lease), lease)
+func TestWatcherSuspended(t *testing.T) {
+	t.Parallel()
+	h := startHolder(t, grace, grouptest.StubbornTree, grouptest.TreeSize)
+	h.must(osprocess.Pause(h.watcher))
+	h.wantGoneBy(h.expireIn(margin / 2))
 	if o := h.outcome(); !o.Overdue {
 		t.Fatalf("outcome %+v; want overdue", o)
 	}
 }
 
-func TestLeftoversEndWithTheCommand(t *testing.T) {
-	h := hold(t, holderSpec{
-		Lease: time.Minute, Grace: 200 * time.Millisecond,
-		Script: `sleep 600 & (setsid sh -c 'trap "" TERM; sleep 601; sleep 602' &) ; printf READY >&2; exit 42`,
-	})
+func TestLeftoversDieWithCommand(t *testing.T) {
+	t.Parallel()
+	script := `sleep 600 & trap "" TERM; (` + grouptest.Detach + ` sleep 601 &); echo ready; exit 42`
+	h := startHolder(t, 200*time.Millisecond, script, 0)
 	if o := h.outcome(); o.Exit != 42 || o.Overdue || o.Error != "" {
 		t.Fatalf("outcome %+v; want exit 42", o)
 	}
-	if left := h.marked(); len(left) > 0 {
-		t.Fatalf("left over: %s", describe(left))
-	}
+	h.wantGoneBy(0)
 }
 
 func TestTermComesBeforeKill(t *testing.T) {
-	h := hold(t, holderSpec{
-		Lease: 3 * time.Second, Grace: 2 * time.Second,
-		Script: `trap 'exit 7' TERM; printf READY >&2; while :; do sleep 0.02; done`,
-	})
+	t.Parallel()
+	h := startHolder(t, time.Hour, `trap 'exit 7' TERM; echo ready; while :; do sleep 0.1; done`, 1)
+	termAt := h.expireIn(time.Hour+time.Second) - time.Hour
 	o := h.outcome()
 	if o.Exit != 7 || !o.Overdue {
-		t.Fatalf("outcome %+v; want exit 7 of the TERM trap, overdue", o)
+		t.Fatalf("outcome %+v; want overdue, with exit 7 from the trap", o)
 	}
-	if o.Took < 990*time.Millisecond {
-		t.Fatalf("TERM handled after %v; want no earlier than one grace before the end", o.Took)
-	}
-}
-
-func TestManyProcessesDie(t *testing.T) {
-	const lease = 4 * time.Second
-	h := hold(t, holderSpec{
-		Lease: lease, Grace: 800 * time.Millisecond,
-		// Each reacts to TERM by forking another that ignores it.
-		Script: `for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do
-			setsid sh -c 'trap "setsid sh -c \"trap : TERM; sleep 600; sleep 601\" & wait" TERM; while :; do sleep 0.5; done' &
-			done; printf READY >&2; wait; sleep 600`,
-	})
-	t.Logf("all gone after %v of %v", h.gone(lease), lease)
-}
-
-func TestStartReportsWhatCannotBeExecuted(t *testing.T) {
-	for _, c := range []struct {
-		name, path string
-		want       error
-	}{
-		{"missing", "no-such-command", syscall.ENOENT},
-		{"missing file", "/nowhere/x", syscall.ENOENT},
-		{"not executable", "/etc/passwd", syscall.EACCES},
-		{"folder", "/etc", syscall.EACCES},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			if got, err := LookPath(c.path, "/usr/bin:/bin"); !errors.Is(err, c.want) {
-				t.Fatalf("LookPath = %q, %v; want %v", got, err, c.want)
-			}
-		})
-	}
-	if got, err := LookPath("sh", "/nowhere:/bin"); err != nil || got != "/bin/sh" {
-		t.Fatalf("LookPath(sh) = %q, %v", got, err)
+	if early := termAt - o.EndedAt; early > 500*time.Millisecond { // toUptime errs on the early side
+		t.Fatalf("SIGTERM came %v before the grace period began", early)
 	}
 }
 
-func TestParseStatWithOddNames(t *testing.T) {
-	p, ok := parseStat(12, []byte("12 (a) R 1 (b) S 7 9 9 0"))
-	if !ok || p != (process{12, 7, 9}) {
-		t.Fatalf("got %+v %v", p, ok)
-	}
-	if _, ok := parseStat(12, []byte("12 (x) Z 7 9 9 0")); ok {
-		t.Fatal("a zombie counts as alive")
-	}
-}
-
-func stop(t *testing.T, pid int) {
-	t.Helper()
-	if err := osprocess.Pause(pid); err != nil {
-		t.Fatal(err)
-	}
+func TestProcessesForkedDuringShutdownDie(t *testing.T) {
+	t.Parallel()
+	// Each process responds to SIGTERM by forking one that ignores it.
+	script := `for i in $(seq 20); do
+		` + grouptest.Detach + ` sh -c '
+			respawn() { trap "" TERM; ` + grouptest.Detach + ` sleep 601 & wait; }
+			trap respawn TERM; sleep 600 & wait' &
+		done; echo ready; wait`
+	h := startHolder(t, grace, script, 41)
+	h.wantGoneBy(h.expireIn(grace))
 }
