@@ -1,30 +1,33 @@
 package redisguard
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// mostWords is how many words one command may have: Lua passes them on its stack.
-const mostWords = 4000
+// maxWords limits the length of a command, because Lua passes its words on the stack.
+const maxWords = 4000
 
-// Command is one command for [Guard.Do]. [Cmd] makes one.
+// Command is a Redis command for [Guard.Do]. Create one with [Cmd].
 type Command struct {
 	words []string
 	keys  []string
 	err   error
 }
 
-// Cmd is a command as it is typed: Cmd("SET", key, value). Arguments are strings, []byte,
-// integers and floats. Which of them are keys is known of the usual commands that have
-// several; of others the first one is, see [Command.KeysAt].
+// Cmd builds a command, as in Cmd("SET", key, value). Arguments may be strings, []byte, integers
+// or floats, up to 3,999 of them. Invalid arguments are reported by [Guard.Do].
+//
+// Cmd knows the key positions of common multi-key commands and otherwise treats the first argument
+// as the only key. Use [Command.KeysAt] to override that.
 func Cmd(name string, args ...any) Command {
 	c := Command{words: make([]string, 1, 1+len(args))}
 	c.words[0] = name
 	for i, arg := range args {
-		word, ok := wordOf(arg)
+		word, ok := formatArg(arg)
 		if !ok {
 			c.err = fmt.Errorf("argument %d is a %T; want a string, []byte, an integer or a float", i+1, arg)
 			return c
@@ -33,30 +36,30 @@ func Cmd(name string, args ...any) Command {
 	}
 	switch {
 	case name == "":
-		c.err = fmt.Errorf("it has no name")
-	case len(c.words) > mostWords:
-		c.err = fmt.Errorf("it has %d words; want at most %d, so split it", len(c.words), mostWords)
+		c.err = errors.New("the name is empty")
+	case len(c.words) > maxWords:
+		c.err = fmt.Errorf("%d words exceed the limit of %d; split the command", len(c.words), maxWords)
 	}
 	c.keys = keysOf(strings.ToUpper(name), c.words[1:])
 	return c
 }
 
-// KeysAt is the command with the arguments at these places, from 1, as its keys:
+// KeysAt returns a copy of c whose keys are the arguments at the given 1-based positions, as in
 // Cmd("LMPOP", 2, a, b, "LEFT").KeysAt(2, 3).
-func (c Command) KeysAt(places ...int) Command {
+func (c Command) KeysAt(positions ...int) Command {
 	c.keys = nil
-	for _, place := range places {
-		if c.err == nil && (place < 1 || place >= len(c.words)) {
-			c.err = fmt.Errorf("there is no key at %d among %d arguments", place, len(c.words)-1)
+	for _, position := range positions {
+		if c.err == nil && (position < 1 || position >= len(c.words)) {
+			c.err = fmt.Errorf("key position %d is outside 1..%d", position, len(c.words)-1)
 		}
 		if c.err == nil {
-			c.keys = append(c.keys, c.words[place])
+			c.keys = append(c.keys, c.words[position])
 		}
 	}
 	return c
 }
 
-// keysOf is which arguments are keys. The server looks again.
+// keysOf returns the arguments that are keys. commands.lua verifies the result on the server.
 func keysOf(name string, args []string) []string {
 	first := func(n int) []string { return slices.Clone(args[:min(n, len(args))]) }
 	switch name {
@@ -87,7 +90,7 @@ func keysOf(name string, args []string) []string {
 	return first(1)
 }
 
-func wordOf(arg any) (string, bool) {
+func formatArg(arg any) (string, bool) {
 	switch a := arg.(type) {
 	case string:
 		return a, true

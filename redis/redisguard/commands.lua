@@ -1,5 +1,5 @@
--- ARGV: for each command how many words it has, and the words. Looks at all of them
--- before it runs the first, because what was run is not undone.
+-- The body of Guard.Do. ARGV: for each command, its word count followed by its words.
+-- All commands are validated before the first one runs, because Redis cannot roll back.
 local commands, declared = {}, {}
 local at = 1
 while at <= #ARGV do
@@ -11,10 +11,10 @@ for _, key in ipairs(KEYS) do
   declared[key] = true
 end
 
--- fault says what is wrong with a command. Where the user may not ask, it shows when the
--- command is run.
-local function fault(first, last)
-  if first == last then -- GETKEYS wants an argument
+-- validate returns an error message for an invalid command. If the user may not run COMMAND,
+-- the error surfaces only when the command runs.
+local function validate(first, last)
+  if first == last then -- GETKEYS needs an argument, so check the arity instead
     local info = redis.pcall('COMMAND', 'INFO', ARGV[first])
     if info.err then
       return nil
@@ -28,20 +28,20 @@ local function fault(first, last)
   end
   for _, key in ipairs(keys) do
     if not declared[key] then
-      return 'ERR it has the key ' .. key .. ', which is not declared; see KeysAt'
+      return 'ERR key ' .. key .. ' is not declared; use KeysAt'
     end
   end
 end
 
-piton.looking = true
+piton.validating = true
 for i, command in ipairs(commands) do
   piton.at = i - 1
-  local wrong = fault(command[1], command[2])
-  if wrong then
-    error(wrong, 0)
+  local message = validate(command[1], command[2])
+  if message then
+    error(message, 0)
   end
 end
-piton.looking = false
+piton.validating = false
 local replies = {}
 for i, command in ipairs(commands) do
   piton.at = i - 1

@@ -10,74 +10,69 @@ import (
 	"github.com/pitonlock/piton/redis/internal/script"
 )
 
-// CommandError says that the fence was the newest, and that the server then refused one of
-// the commands, or that the script failed. What was carried out before is not undone.
-// errors.Is and errors.As find Err.
+// CommandError reports that the fence was admitted but a command or script then failed. Writes made
+// before the failure are not rolled back.
 type CommandError struct {
 	Fence piton.Fence
-	At    int // which of Do's commands, from 0: as many were carried out; -1: a script
+	At    int // 0-based index of the failed command, or -1 for a script
 	Err   ServerError
 }
 
 func (e *CommandError) Error() string {
 	if e.At < 0 {
-		return fmt.Sprintf("redisguard: the script under lock %q failed, and what it has written before stays: %v", e.Fence.Lock, e.Err)
+		return fmt.Sprintf("redisguard: script under lock %q failed; its earlier writes remain: %v", e.Fence.Lock, e.Err)
 	}
-	return fmt.Sprintf("redisguard: command %d under lock %q failed; the %d before it were carried out, it and those behind it were not: %v", e.At+1, e.Fence.Lock, e.At, e.Err)
+	return fmt.Sprintf("redisguard: command %d under lock %q failed; only the %d before it ran: %v", e.At+1, e.Fence.Lock, e.At, e.Err)
 }
 
-// Unwrap makes errors.As find the server's error.
+// Unwrap returns e.Err.
 func (e *CommandError) Unwrap() error { return e.Err }
 
-// ServerError is the text of an error that the server gave to a script, as in "WRONGTYPE
-// Operation against ...". It is a redis.Error, so that redis.HasErrorPrefix knows it.
+// ServerError is an error raised inside a script, such as "WRONGTYPE Operation against ...". It
+// implements redis.Error, so it works with redis.HasErrorPrefix.
 type ServerError string
 
 func (e ServerError) Error() string { return string(e) }
 
-// RedisError marks the error as a server's.
+// RedisError implements redis.Error.
 func (ServerError) RedisError() {}
 
-// judge says why f, which is not the mark, is refused.
-func judge(action string, f, mark piton.Fence) error {
+// rejectionError explains why f, which differs from mark, was rejected.
+func rejectionError(action string, f, mark piton.Fence) error {
 	switch {
 	case mark.Token == 0:
-		return fmt.Errorf("redisguard: %s: the server has no mark of this lock; either it was not sealed, or the server has forgotten it: %w", action, piton.ErrNotSealed)
+		return fmt.Errorf("redisguard: %s: the lock has no high-water mark (never sealed, or Redis lost it): %w", action, piton.ErrNotSealed)
 	case mark.Token < f.Token:
-		return fmt.Errorf("redisguard: %s: the newest mark is %d; either this fence was not sealed, or the server has forgotten it: %w", action, mark.Token, piton.ErrNotSealed)
+		return fmt.Errorf("redisguard: %s: the high-water mark is only %d (never sealed, or Redis lost the seal): %w", action, mark.Token, piton.ErrNotSealed)
 	}
 	return &piton.StaleError{Fence: f, Mark: mark}
 }
 
-// explain adds why ctx ended, and what to do about the errors that a fresh installation meets.
+// explain wraps err with the action, the cause if ctx has ended, and advice for setup mistakes.
 func (g *Guard) explain(ctx context.Context, action string, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w (%w)", err, cause)
 	}
 	hint := ""
-	if g.client.Answered(err) {
+	if g.client.IsServerError(err) {
 		hint = hintFor(err.Error())
 	}
 	return fmt.Errorf("redisguard: %s: %s%w", action, hint, err)
 }
 
-func hintFor(answer string) string {
+func hintFor(message string) string {
 	switch {
-	case strings.HasPrefix(answer, "CROSSSLOT"):
-		return "on a Cluster the keys of a lock have to be in its hash slot; make them by Guard.Key: "
-	case strings.HasPrefix(answer, "READONLY"):
-		return "this is a replica, which may not know the newest mark; ask the primary: "
-	case script.LacksPrivilege(answer):
-		return "the user lacks a privilege; EVALSHA, EVAL, HMGET, HGET, HSET, HDEL, HEXISTS, HINCRBY, PERSIST and PEXPIRE on piton:* are needed, and what is done to the data: "
+	case strings.HasPrefix(message, "CROSSSLOT"):
+		return "keys must be in the lock's hash slot; build them with Guard.Key: "
+	case strings.HasPrefix(message, "READONLY"):
+		return "the server is a replica; connect to the primary: "
+	case script.LacksPrivilege(message):
+		return "the user lacks a privilege; allow your own commands and EVALSHA, EVAL, HMGET, HGET, " +
+			"HSET, HDEL, HEXISTS, HINCRBY, PERSIST and PEXPIRE on piton:*: "
 	}
 	return ""
 }
 
-// unanswered is an error of a step whose answer did not arrive.
-func (g *Guard) unanswered(ctx context.Context, action string, err error) error {
-	return g.explain(ctx, action, fmt.Errorf("%w; it was not answered, so it may or may not have been carried out, or may still be: %w", piton.ErrUnknown, err))
-}
-
-func strange(action string, reply []any) error {
-	return fmt.Errorf("redisguard: %s: the server's answer is %v; is the key of the mark used by something else?", action, reply)
+func unexpectedReply(action string, reply []any) error {
+	return fmt.Errorf("redisguard: %s: %w", action, script.UnexpectedReply(reply))
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Outcome is what became of an operation.
+// Outcome tells whether an operation was executed.
 type Outcome int
 
-// The outcomes. Undecided is an answer too: the operation may still be on its way.
+// The results of [Guard.Outcome].
 const (
-	Undecided    Outcome = iota // not carried out yet, or the server no longer knows
-	Committed                   // carried out, once; it may have been answered by an error
-	NotCommitted                // not carried out, and never will be
+	Undecided    Outcome = iota // it may still arrive, or the server no longer has its record
+	Committed                   // it ran exactly once, possibly ending in a CommandError
+	NotCommitted                // it did not run and never will
 )
 
-// String returns a word for messages.
+// String returns "undecided", "committed" or "not committed".
 func (o Outcome) String() string {
 	switch o {
 	case Committed:
@@ -28,11 +28,11 @@ func (o Outcome) String() string {
 	return "undecided"
 }
 
-// Outcome asks what became of the operation with this id of [Guard.DoOnce] or
-// [Script.RunOnce] under f, also when another holder has sealed since. As long as f is the
-// mark, an operation that has not arrived is undecided: it may still come. Repeating it
-// with its id decides it. NotCommitted is for an operation that its successor's
-// seal was faster than.
+// Outcome reports whether the [Guard.DoOnce] or [Script.RunOnce] call with this fence and id was
+// executed. It also works after the lease is lost. On error it returns Undecided.
+//
+// While f is still the high-water mark, an unrecorded operation is Undecided because it may be in
+// flight; retry it with the same id. It becomes NotCommitted once a later holder has sealed.
 func (g *Guard) Outcome(ctx context.Context, f piton.Fence, id string) (Outcome, error) {
 	if err := g.validate(f); err != nil {
 		return Undecided, err
@@ -40,31 +40,31 @@ func (g *Guard) Outcome(ctx context.Context, f piton.Fence, id string) (Outcome,
 	if err := validateID(id); err != nil {
 		return Undecided, err
 	}
-	found, err := g.look(ctx, fmt.Sprintf("outcome under %q with token %d", f.Lock, f.Token), f.Lock, operation(f, id))
+	state, err := g.readMark(ctx, fmt.Sprintf("outcome under %q with token %d", f.Lock, f.Token), f.Lock, operationField(f, id))
 	switch {
 	case err != nil:
 		return Undecided, err
-	case found.remembered:
+	case state.remembered:
 		return Committed, nil
-	case found.mark.Token < f.Token, found.mark == f: // set back, never sealed, or still the newest
+	case state.mark.Token < f.Token, state.mark == f: // the seal is missing, or f can still write
 		return Undecided, nil
-	case found.forgotten >= f.Token:
+	case state.forgotten >= f.Token: // its record may have been evicted
 		return Undecided, nil
 	}
 	return NotCommitted, nil
 }
 
-// operation is the field of the mark that remembers an operation; none for no id.
-func operation(f piton.Fence, id string) string {
+// operationField returns the field of the mark's hash that records an operation, or "" if id is "".
+func operationField(f piton.Fence, id string) string {
 	if id == "" {
 		return ""
 	}
-	return "operation:" + number(f.Token) + ":" + f.Holder + "\x00" + id
+	return "operation:" + formatToken(f.Token) + ":" + f.Holder + "\x00" + id
 }
 
 func validateID(id string) error {
 	if id == "" || len(id) > MaxOperationBytes {
-		return fmt.Errorf("redisguard: the id of the operation has %d bytes; want 1 to %d", len(id), MaxOperationBytes)
+		return fmt.Errorf("redisguard: operation ID has %d bytes; want 1 to %d", len(id), MaxOperationBytes)
 	}
 	return nil
 }

@@ -1,32 +1,33 @@
 package redisguard
 
 import (
-	_ "embed"
+	"embed"
 	"fmt"
 	"strings"
 
 	"github.com/pitonlock/piton/redis/internal/script"
 )
 
-var (
-	//go:embed seal.lua
-	sealSource string
-	//go:embed look.lua
-	lookSource string
-	//go:embed check.lua
-	checkSource string
-	//go:embed commands.lua
-	commandsSource string
-	//go:embed after.lua
-	afterSource string
-
-	seal     = script.New(sealSource)
-	look     = script.New(lookSource)
-	commands = fenced(commandsSource)
+// Codes that start a script's reply. Any other code means that the body failed; see epilogue.lua.
+const (
+	codeRejected int64 = 0 // the fence does not match the mark
+	codeOK       int64 = 1
+	codeInvalid  int64 = 3 // a command failed validation, so nothing ran
 )
 
-// fenced is a script that runs body when the fence is the mark.
-func fenced(body string) script.Script {
-	before := fmt.Sprintf("local piton = {remembered = %d} ", Remembered) + strings.ReplaceAll(checkSource, "\n", " ")
-	return script.New(before + body + "\nend\n" + afterSource)
+//go:embed *.lua
+var luaFiles embed.FS
+
+var (
+	sealScript     = script.New(script.MustRead(luaFiles, "seal.lua"))
+	readMarkScript = script.New(script.MustRead(luaFiles, "read_mark.lua"))
+	commandsScript = withFenceCheck(script.MustRead(luaFiles, "commands.lua"))
+)
+
+// withFenceCheck returns a script that runs body only if the fence equals the mark. The prologue
+// shares the body's first line, so line numbers in Lua errors match the caller's source.
+func withFenceCheck(body string) script.Script {
+	state := fmt.Sprintf("local piton = {remembered = %d} ", Remembered)
+	prologue := strings.ReplaceAll(script.MustRead(luaFiles, "prologue.lua"), "\n", " ")
+	return script.New(state + prologue + body + "\nend\n" + script.MustRead(luaFiles, "epilogue.lua"))
 }

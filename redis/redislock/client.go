@@ -6,72 +6,74 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pitonlock/piton/redis/internal/redisclient"
 	"github.com/pitonlock/piton/redis/internal/script"
-	"github.com/pitonlock/piton/redis/internal/server"
 )
 
-// client is what the coordinator needs of a client library.
+// client adds what only the coordinator needs to [redisclient.Client].
 type client interface {
-	server.Client
+	redisclient.Client
 
-	// batch runs a step on each of the calls together. It may send a call again.
+	// batch pipelines the calls and returns their replies in order. A call may run twice.
 	batch(ctx context.Context, s script.Script, calls []script.Call) []script.Reply
 
-	// listen keeps a subscription to the channel until ctx ends, as listenAgain does.
-	listen(ctx context.Context, channel string, confirmed func(), deliver func(payload string)) error
+	// subscribe passes the messages on channel to deliver until ctx ends or the subscription is
+	// lost. It calls confirmed when the server acknowledges the subscription.
+	subscribe(ctx context.Context, channel string, confirmed func(), deliver func(payload string)) error
 }
 
-// listenAgain makes a subscription, and makes it anew when it is lost, until ctx ends.
-// confirmed is called each time that the server has confirmed it. listenAgain returns early
-// if the first is not confirmed.
-func listenAgain(ctx context.Context, confirmed func(), listen func(ctx context.Context, confirmed func()) error) error {
-	const shortest, longest = 50 * time.Millisecond, time.Second
-	pause := shortest
-	var heard atomic.Bool
+// keepSubscribed is like c.subscribe, but resubscribes with backoff until ctx ends. It gives up
+// only if the first subscription fails.
+func keepSubscribed(ctx context.Context, c client, channel string, confirmed func(), deliver func(payload string)) error {
+	const minBackoff, maxBackoff = 50 * time.Millisecond, time.Second
+	backoff := minBackoff
+	var everConfirmed atomic.Bool
+	onConfirm := func() {
+		everConfirmed.Store(true)
+		confirmed()
+	}
 	for {
-		began := time.Now()
-		err := listen(ctx, func() {
-			heard.Store(true)
-			confirmed()
-		})
-		if ctx.Err() != nil || !heard.Load() {
+		start := time.Now()
+		err := c.subscribe(ctx, channel, onConfirm, deliver)
+		if ctx.Err() != nil || !everConfirmed.Load() {
 			return err
 		}
-		if time.Since(began) > longest {
-			pause = shortest
+		if time.Since(start) > maxBackoff {
+			backoff = minBackoff
 		}
 		select {
-		case <-time.After(pause):
-			pause = min(2*pause, longest)
+		case <-time.After(backoff):
+			backoff = min(2*backoff, maxBackoff)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// apart makes the calls of each group, named by their places, by themselves, and leaves behind what is not
-// answered when ctx ends: a node that hangs holds up no other's answers, whatever the library does with contexts.
-func apart(ctx context.Context, calls []script.Call, groups [][]int, run func(some []script.Call) []script.Reply) []script.Reply {
-	type answer struct {
+// runGroups runs groups of calls concurrently; each group lists indexes into calls. When ctx ends
+// it fails the unfinished groups and returns, so a hung node cannot hold back the replies of the
+// others even if the client library ignores ctx.
+func runGroups(ctx context.Context, calls []script.Call, groups [][]int, run func(subset []script.Call) []script.Reply) []script.Reply {
+	type result struct {
 		group   int
 		replies []script.Reply
 	}
-	answers := make(chan answer, len(groups))
-	for g, which := range groups {
-		some := make([]script.Call, len(which))
-		for n, i := range which {
-			some[n] = calls[i]
+	results := make(chan result, len(groups))
+	for g, indexes := range groups {
+		subset := make([]script.Call, len(indexes))
+		for n, i := range indexes {
+			subset[n] = calls[i]
 		}
-		go func() { answers <- answer{g, run(some)} }()
+		go func() { results <- result{g, run(subset)} }()
 	}
 	replies := make([]script.Reply, len(calls))
 	for range groups {
 		select {
-		case a := <-answers:
+		case a := <-results:
 			for n, i := range groups[a.group] {
 				replies[i] = a.replies[n]
 			}
-			groups[a.group] = nil
+			groups[a.group] = nil // finished
 		case <-ctx.Done():
 			for _, i := range slices.Concat(groups...) {
 				replies[i].Err = context.Cause(ctx)

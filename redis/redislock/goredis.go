@@ -6,113 +6,110 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pitonlock/piton/redis/internal/redisclient"
 	"github.com/pitonlock/piton/redis/internal/script"
-	"github.com/pitonlock/piton/redis/internal/server"
 	"github.com/redis/go-redis/v9"
 )
 
 const (
-	confirmBound = 5 * time.Second // of a server that does not confirm a subscription
-	// A connection on which nobody is told anything is tried every few seconds, and
-	// given up when nothing comes back.
-	pingEvery = 3 * time.Second
-	silence   = 3 * pingEvery
+	subscribeTimeout = 5 * time.Second
+
+	// A subscription is pinged regularly and dropped if nothing arrives for idleTimeout.
+	pingInterval = 3 * time.Second
+	idleTimeout  = 3 * pingInterval
 )
 
-// New returns a coordinator on a client of go-redis: of a single server, of a primary that
-// Sentinel watches (redis.NewFailoverClient), or of a Cluster. It sends nothing. The
-// client stays the caller's, who closes it after the Coordinator. A *redis.Ring is
-// refused: which server has a lock depends there on what the client thinks is alive.
+// New returns a coordinator that uses a go-redis client for a single server, a Sentinel primary
+// (redis.NewFailoverClient) or a Cluster. It does not contact the server. The caller owns the
+// client and closes it after the Coordinator.
+//
+// New rejects a *redis.Ring, because two Ring clients may route one lock to different servers.
 func New(c redis.UniversalClient) (*Coordinator, error) {
-	client, err := server.OnGoRedis("redislock", c)
-	switch {
-	case err != nil:
+	client, err := redisclient.NewGoRedis("redislock", c)
+	if err != nil {
 		return nil, err
-	case client.Cluster != nil:
-		return newCoordinator(&goRedis{client}, onCluster), nil
 	}
-	return newCoordinator(&goRedis{client}, onServer), nil
+	return newCoordinator(&goRedis{client}, client.Cluster != nil), nil
 }
 
-type goRedis struct{ *server.GoRedis }
+type goRedis struct{ *redisclient.GoRedis }
 
-// batch sends what is for one node of a Cluster in a pipeline of its own.
+// batch uses a separate pipeline for each Cluster node.
 func (c *goRedis) batch(ctx context.Context, s script.Script, calls []script.Call) []script.Reply {
 	if c.Cluster == nil {
 		return s.Batch(ctx, c.UniversalClient, calls)
 	}
-	nodes := map[*redis.Client][]int{} // the calls for each
+	nodes := map[*redis.Client][]int{} // indexes into calls
 	for i, call := range calls {
 		node, err := c.Cluster.MasterForKey(ctx, call.Keys[0])
-		if err != nil { // who has which slot is not known
+		if err != nil { // the slot map is unavailable
 			return slices.Repeat([]script.Reply{{Err: err}}, len(calls))
 		}
 		nodes[node] = append(nodes[node], i)
 	}
-	replies := apart(ctx, calls, slices.Collect(maps.Values(nodes)), func(some []script.Call) []script.Reply {
-		return s.Batch(ctx, c.UniversalClient, some)
+	replies := runGroups(ctx, calls, slices.Collect(maps.Values(nodes)), func(subset []script.Call) []script.Reply {
+		return s.Batch(ctx, c.UniversalClient, subset)
 	})
 	for i := range replies {
-		replies[i].Err = c.Unanswered(ctx, calls[i].Keys[0], replies[i].Err)
+		replies[i].Err = c.NodeError(ctx, calls[i].Keys[0], replies[i].Err)
 	}
 	return replies
 }
 
-func (c *goRedis) listen(ctx context.Context, channel string, confirmed func(), deliver func(payload string)) error {
-	return listenAgain(ctx, confirmed, func(ctx context.Context, confirmed func()) error {
-		if c.Cluster == nil {
-			return receive(ctx, c.Subscribe(ctx, channel), func() bool { return true }, confirmed, deliver)
-		}
-		primary, err := c.Cluster.MasterForKey(ctx, channel)
-		if err != nil {
-			return err
-		}
-		// A replica lets anybody listen, too, but the primary counts only who listens at itself. The
-		// client asks for the primaries once a minute, and after a failover perhaps a node that has not
-		// heard of it: so it is told to ask again, for the next time.
-		here := func() bool {
-			now, err := c.Cluster.MasterForKey(ctx, channel)
-			c.Cluster.ReloadState(ctx)
-			return err != nil || now == primary
-		}
-		err = receive(ctx, primary.SSubscribe(ctx, channel), here, confirmed, deliver)
-		if ctx.Err() == nil {
-			c.Cluster.ReloadState(ctx)
-		}
+func (c *goRedis) subscribe(ctx context.Context, channel string, confirmed func(), deliver func(payload string)) error {
+	if c.Cluster == nil {
+		return receive(ctx, c.Subscribe(ctx, channel), func() bool { return true }, confirmed, deliver)
+	}
+	primary, err := c.Cluster.MasterForKey(ctx, channel)
+	if err != nil {
 		return err
-	})
+	}
+	// A subscription survives when its node is demoted, but SPUBLISH counts only subscribers on
+	// the primary. Reload the slot map at every check: after a failover, a single reload may ask
+	// a node that still has the old map.
+	isPrimary := func() bool {
+		current, err := c.Cluster.MasterForKey(ctx, channel)
+		c.Cluster.ReloadState(ctx)
+		return err != nil || current == primary
+	}
+	err = receive(ctx, primary.SSubscribe(ctx, channel), isPrimary, confirmed, deliver)
+	if ctx.Err() == nil {
+		c.Cluster.ReloadState(ctx)
+	}
+	return err
 }
 
-// receive reads a subscription, and closes it, until it is lost or no longer at the right server.
-func receive(ctx context.Context, pubsub *redis.PubSub, here func() bool, confirmed func(), deliver func(payload string)) error {
+// receive reads from pubsub until ctx ends, the connection fails or its server is no longer the
+// primary. It closes pubsub.
+func receive(ctx context.Context, pubsub *redis.PubSub, isPrimary func() bool, confirmed func(), deliver func(payload string)) error {
 	defer pubsub.Close()
 	defer context.AfterFunc(ctx, func() { _ = pubsub.Close() })()
-	ping := time.NewTicker(pingEvery)
+	ping := time.NewTicker(pingInterval)
 	defer ping.Stop()
-	over := make(chan struct{})
-	defer close(over)
+	done := make(chan struct{})
+	defer close(done)
 	go func() {
 		for {
 			select {
 			case <-ping.C:
-				if !here() {
+				if !isPrimary() {
 					_ = pubsub.Close()
 					return
 				}
 				_ = pubsub.Ping(ctx)
-			case <-over:
+			case <-done:
 				return
 			}
 		}
 	}()
-	for bound := confirmBound; ; bound = silence {
-		message, err := pubsub.ReceiveTimeout(ctx, bound)
+	for timeout := subscribeTimeout; ; timeout = idleTimeout {
+		message, err := pubsub.ReceiveTimeout(ctx, timeout)
 		if err != nil {
 			return err
 		}
 		switch m := message.(type) {
 		case *redis.Subscription:
-			if m.Kind == "sunsubscribe" { // by a node that is no longer the slot's primary
+			if m.Kind == "sunsubscribe" { // the slot moved to another node
 				return nil
 			}
 			confirmed()

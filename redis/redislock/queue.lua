@@ -1,36 +1,35 @@
--- The queue is a sorted set of waiters by order of arrival; a waiter is its inbox (16
--- characters) and its holder id.
+-- The queue is a sorted set of waiters in arrival order. A member is the waiter's inbox ID
+-- (16 characters) followed by its holder ID.
 
--- tell says when to look, in ms from now, and returns whether anybody listens; nil when
--- this user may not tell anybody.
-local function tell(waiter, look)
-  local heard = redis.pcall(publish, channel(string.sub(waiter, 1, 16)), look .. ' ' .. string.sub(waiter, 17))
-  if type(heard) == 'number' then
-    return heard > 0
+-- notify asks a waiter to retry after delay ms. It returns whether the waiter is subscribed,
+-- or nil if this user may not publish.
+local function notify(waiter, delay)
+  local subscribed = redis.pcall(publish, channel(string.sub(waiter, 1, 16)), delay .. ' ' .. string.sub(waiter, 17))
+  if type(subscribed) == 'number' then
+    return subscribed > 0
   end
 end
 
--- alert tells the first waiter when to look and forgets those that are gone.
-local function alert(look)
+-- notify_first notifies the first subscribed waiter and drops disconnected ones ahead of it.
+local function notify_first(delay)
   while true do
     local first = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
-    if not first or tell(first, look) ~= false then
+    if not first or notify(first, delay) ~= false then
       return
     end
     redis.call('ZREM', KEYS[3], first)
   end
 end
 
--- offer grants the free lock to the first waiter, who has to claim it; the one after
--- it looks when the time for that is over. Waiters that are gone are passed over.
--- When the turn is me's, who is asking, it only takes the place from the queue.
--- Returns the waiter, nil when there is none, or none can be told: they look by themselves,
--- and me gets the lock before its turn.
+-- offer reserves the free lock for the first subscribed waiter and returns that waiter. The next
+-- one is asked to retry when the reservation expires. If the first waiter is the caller (me), it
+-- is only dequeued. offer returns nil if the queue is empty or this user may not publish; in
+-- the latter case the caller may take the lock out of turn.
 local function offer(me)
   while true do
     local first = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
-    local heard = first and first ~= me and tell(first, 0)
-    if heard == nil then
+    local subscribed = first and first ~= me and notify(first, 0)
+    if subscribed == nil then
       if first and me then
         redis.call('ZREM', KEYS[3], me)
       end
@@ -40,15 +39,15 @@ local function offer(me)
     if first == me then
       return first
     end
-    if heard then
-      local token = mint(0)
+    if subscribed then
+      local token = next_token(0)
       if not token then
         return nil
       end
-      count(KEYS[2], token, claim)
+      save_token(KEYS[2], token, claim)
       redis.call('HSET', KEYS[1], 'holder', string.sub(first, 17), 'owner', '', 'token', token)
       redis.call('PEXPIRE', KEYS[1], claim)
-      alert(claim + 1) -- a key is there until its last millisecond is over
+      notify_first(claim + 1) -- a key still exists during its last millisecond
       return first
     end
   end

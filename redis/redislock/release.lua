@@ -1,5 +1,6 @@
--- ARGV: holder, token (0: whatever the holder holds, or its place in the queue of the inbox that follows).
--- Returns {1} when released, {0} when the lock is free, {0, token, own} when another grant has it; own is 1 for the same holder.
+-- Releases a grant and offers the lock to the first waiter. ARGV: holder, token, inbox.
+-- Token 0 matches any grant of the holder and also removes it from the queue.
+-- Returns {1} if released, {0} if the lock is free, {0, token, same holder} for another grant.
 local held = redis.call('HMGET', KEYS[1], 'holder', 'token')
 local holder, token = held[1], held[2]
 local mine = holder == ARGV[1] and (ARGV[2] == '0' or ARGV[2] == token)
@@ -22,7 +23,8 @@ if ARGV[2] == '0' and redis.call('EXISTS', KEYS[3]) == 1 then
   local first = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
   redis.call('ZREM', KEYS[3], me)
   if first == me then
-    alert(math.max(redis.call('PTTL', KEYS[1]) + 1, 0)) -- it may have been told to look for the others
+    -- This waiter may have been watching a reservation expire. Pass that duty on.
+    notify_first(math.max(redis.call('PTTL', KEYS[1]) + 1, 0))
   end
 end
 if not holder then

@@ -1,7 +1,7 @@
 package redislock
 
 import (
-	_ "embed"
+	"embed"
 	"fmt"
 	"strings"
 
@@ -9,42 +9,38 @@ import (
 	"github.com/pitonlock/piton/redis/internal/script"
 )
 
+//go:embed *.lua
+var luaFiles embed.FS
+
 var (
-	//go:embed tokens.lua
-	tokensSource string
-	//go:embed queue.lua
-	queueSource string
-	//go:embed acquire.lua
-	acquireSource string
-	//go:embed renew.lua
-	renewSource string
-	//go:embed release.lua
-	releaseSource string
-	//go:embed break.lua
-	breakSource string
-	//go:embed describe.lua
-	describeSource string
+	serverScripts = newScripts("PUBLISH", "'piton:to:' .. inbox")
 
-	describe = script.New(describeSource)
-
-	onServer = newScripts("PUBLISH", "'piton:to:' .. inbox")
-	// What is published on a Cluster in the usual way reaches every node, and its
-	// sender learns nothing of who listens; a sharded channel lives with its slot.
-	onCluster = newScripts("SPUBLISH", "string.sub(KEYS[1], 1, -5) .. 'to:' .. inbox")
+	// On a Cluster, PUBLISH does not count subscribers on other nodes, so it cannot detect a dead
+	// waiter. A sharded channel in the lock's slot can.
+	clusterScripts = newScripts("SPUBLISH", "string.sub(KEYS[1], 1, -5) .. 'to:' .. inbox")
 )
 
-// scripts are all steps.
 type scripts struct {
-	acquire, renew, release, breaks script.Script
+	acquire, renew, release, breakLock script.Script
 }
 
-// newScripts sets the constants, and how an inbox is reached. Lua makes functions anew each
-// time, so that a step includes them where it begins to need them.
+// newScripts assembles the scripts, given the publish command and the Lua expression for an
+// inbox's channel. Lua recreates functions on every call, so each script places its "--#include"
+// lines after its fast path.
 func newScripts(publish, channel string) *scripts {
-	head := fmt.Sprintf("local most, idle, claim, linger = %d, %d, %d, %d\n",
-		int64(piton.MaxToken), Idle.Milliseconds(), Claim.Milliseconds(), linger.Milliseconds())
-	queue := fmt.Sprintf("local publish = '%s'\nlocal function channel(inbox) return %s end\n", publish, channel) + queueSource
-	include := strings.NewReplacer("--#include tokens.lua\n", tokensSource, "--#include queue.lua\n", queue)
-	step := func(source string) script.Script { return script.New(head + include.Replace(source)) }
-	return &scripts{acquire: step(acquireSource), renew: step(renewSource), release: step(releaseSource), breaks: step(breakSource)}
+	constants := fmt.Sprintf("local max_token, idle, claim, linger = %d, %d, %d, %d\n",
+		int64(piton.MaxToken), Idle.Milliseconds(), Claim.Milliseconds(), queueLinger.Milliseconds())
+	pubsub := fmt.Sprintf("local publish = '%s'\nlocal function channel(inbox) return %s end\n", publish, channel)
+	includes := strings.NewReplacer(
+		"--#include tokens.lua\n", script.MustRead(luaFiles, "tokens.lua"),
+		"--#include queue.lua\n", pubsub+script.MustRead(luaFiles, "queue.lua"))
+	load := func(name string) script.Script {
+		return script.New(constants + includes.Replace(script.MustRead(luaFiles, name)))
+	}
+	return &scripts{
+		acquire:   load("acquire.lua"),
+		renew:     load("renew.lua"),
+		release:   load("release.lua"),
+		breakLock: load("break.lua"),
+	}
 }

@@ -4,14 +4,14 @@
 local now = redis.call('TIME')
 now = now[1] * 1000 + math.floor(now[2] / 1000)
 
--- count keeps token in counter as the last one of the lock, whose lease is of ttl ms: for long
--- enough, and until the clock has passed it, so that what follows is above it.
-local function count(counter, token, ttl)
+-- save_token records the last token of a lock. The counter is kept until the clock has passed
+-- the token, so a later token taken from the clock is higher.
+local function save_token(counter, token, ttl)
   redis.call('SET', counter, token, 'PX', math.max(idle, ttl) + math.max(0, token - now))
 end
 
--- mint makes the next token above floor; nil when none is left.
-local function mint(floor)
+-- next_token returns the next token above floor, or nil if tokens are exhausted.
+local function next_token(floor)
   local token = math.max((redis.call('GET', KEYS[2]) or 0) + 1, now, floor + 1)
-  return token <= most and token or nil
+  return token <= max_token and token or nil
 end

@@ -11,207 +11,205 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/redis/internal/lease"
 )
 
 const (
-	votes   = 4                     // of one call of Acquire
-	between = 10 * time.Millisecond // votes at most, the first time
+	maxVotes    = 4                     // per call of Acquire
+	voteBackoff = 10 * time.Millisecond // longest delay before the second vote; then it doubles
 )
 
-// Acquire implements [piton.Coordinator]. One that fails leaves nothing on the servers
-// that can be reached; it does not wait for that.
+// Acquire implements [piton.Coordinator]. The TTL must be at least 1 ms. A split vote is retried
+// up to three times. A failed attempt releases its partial locks in the background.
 func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	if err := errors.Join(piton.ValidateLock(r.Lock), checkTTL(r.TTL)); err != nil {
+	if err := lease.ValidateRequest("redlock", r); err != nil {
 		return piton.Grant{}, err
-	}
-	switch {
-	case r.Holder == "":
-		return piton.Grant{}, errors.New("redlock: the holder is empty; want the random id of the acquisition")
-	case r.Floor >= piton.MaxToken:
-		return piton.Grant{}, fmt.Errorf("redlock: no token above the floor %d is left; want a floor below %d", r.Floor, piton.MaxToken)
 	}
 	for try := 1; ; try++ {
 		b := c.vote(ctx, r)
-		token, err := c.finish(ctx, b)
+		token, err := c.decide(ctx, b)
 		if err == nil {
-			return granted(piton.Fence{Lock: r.Lock, Token: token, Holder: r.Holder}, r.TTL, r.Owner), nil
+			return newGrant(piton.Fence{Lock: r.Lock, Token: token, Holder: r.Holder}, r.TTL, r.Owner), nil
 		}
-		c.start(ctx, c.everywhere(stepCall(releaseStep, r.Lock, b.until, r.Holder, 0, b.attempt)))
-		var repeat *votedInVain
-		var held *piton.HeldError
-		switch again := errors.As(err, &repeat) && try < votes; {
-		case again:
-		case errors.As(err, &held):
-			return piton.Grant{}, held
-		default:
+		c.send(ctx, c.toAll(scriptCall(releaseScript, r.Lock, b.expires, r.Holder, 0, b.attempt)))
+		if _, retry := errors.AsType[*retryableError](err); !retry || try == maxVotes {
+			if held, ok := errors.AsType[*piton.HeldError](err); ok {
+				return piton.Grant{}, held
+			}
 			return piton.Grant{}, fmt.Errorf("redlock: acquire %q: %w", r.Lock, err)
 		}
-		r.Floor = max(r.Floor, b.own)
+		r.Floor = max(r.Floor, b.committedToken) // supersede a token committed on a minority
 		select {
-		case <-time.After(mathrand.N(between << (try - 1))): // others may be in the same situation
+		case <-time.After(mathrand.N(voteBackoff << (try - 1))): // jitter breaks ties
 		case <-ctx.Done():
 			return piton.Grant{}, fmt.Errorf("redlock: acquire %q: %w", r.Lock, context.Cause(ctx))
 		}
 	}
 }
 
-// votedInVain is the error of a vote that may go better when it is repeated.
-type votedInVain struct{ why error }
+// retryableError marks a failed vote that may succeed if repeated.
+type retryableError struct{ error }
 
-func (e *votedInVain) Error() string { return e.why.Error() }
-func (e *votedInVain) Unwrap() error { return e.why }
+func (e *retryableError) Unwrap() error { return e.error }
 
-// ballot is what the servers said to one attempt in phase 1.
+// ballot collects the phase 1 responses to one attempt.
 type ballot struct {
 	piton.Request
-	attempt string    // its own, so that a server grants to it at most once
-	until   time.Time // when it is over, whatever was granted
+	attempt string    // random ID; a server grants to an attempt at most once
+	expires time.Time // when the attempt's locks expire
 
-	answered int         // servers
-	epochs   []string    // of the servers that granted; empty for the others
-	granted  int         // servers
-	token    piton.Token // the greatest that they gave
-	again    int         // servers where the holder has finished under the token own
-	own      piton.Token // the greatest of those
-	held     []answer    // of those where another has it
-	blank    int         // servers that are not formatted
-	twice    int         // the last server, from 1, that had answered under another address; 0: none
-	errs     []error
-	ended    error // why the context ended before there were enough answers
+	responded int
+
+	granted int         // servers that granted the lock
+	token   piton.Token // the highest token they proposed
+	epochs  []string    // by server; empty unless it granted
+
+	committed      int         // servers that hold committedToken
+	committedToken piton.Token // the highest token from an earlier attempt of this holder
+
+	conflicts     []lease.Reply // from servers where another holder has the lock
+	uninitialized int
+	duplicate     *server // a server that also responded under another address
+	errs          []error
+	ctxErr        error // set if the context ended before a majority responded
 }
 
-// vote is phase 1: every server is asked.
+// vote runs phase 1: it requests the lock and a token proposal from every server.
 func (c *Coordinator) vote(ctx context.Context, r piton.Request) *ballot {
-	b := &ballot{Request: r, attempt: random(), until: time.Now().Add(r.TTL), epochs: make([]string, len(c.servers))}
-	call := stepCall(acquireStep, r.Lock, time.Time{}, r.Holder, b.attempt, r.Owner, r.TTL.Milliseconds(), int64(r.Floor))
-	b.ended = c.ask(ctx, c.everywhere(call), func(reply reply) bool {
-		b.count(reply)
-		return b.answered >= c.majority // whatever they say: the rest may hang
+	b := &ballot{
+		Request: r,
+		attempt: randomID(),
+		expires: time.Now().Add(r.TTL),
+		epochs:  make([]string, len(c.servers)),
+	}
+	call := scriptCall(acquireScript, r.Lock, time.Time{},
+		r.Holder, b.attempt, r.Owner, r.TTL.Milliseconds(), int64(r.Floor))
+	b.ctxErr = c.gather(ctx, c.toAll(call), func(resp response) bool {
+		b.count(c.servers[resp.from], resp)
+		return b.responded >= c.majority // even if they disagree, since the rest may hang
 	})
 	return b
 }
 
-func (b *ballot) count(r reply) {
+func (b *ballot) count(from *server, r response) {
 	if r.err != nil {
 		b.errs = append(b.errs, r.err)
 		return
 	}
-	b.answered++
-	switch a := r.value.(answer); a.code {
-	case done:
+	b.responded++
+	switch reply := r.reply(); reply.Code {
+	case lease.Done:
 		b.granted++
-		b.token = max(b.token, a.token)
-		b.epochs[r.from] = a.text
-	case again:
-		if a.token > b.own {
-			b.again, b.own = 0, a.token
+		b.token = max(b.token, reply.Token)
+		b.epochs[r.from] = reply.Extra[0]
+	case codeCommitted:
+		if reply.Token > b.committedToken {
+			b.committed, b.committedToken = 0, reply.Token
 		}
-		if a.token == b.own {
-			b.again++
+		if reply.Token == b.committedToken {
+			b.committed++
 		}
-	case no:
-		b.held = append(b.held, a)
-	case blank:
-		b.blank++
-	case twice:
-		b.twice = r.from + 1
+	case lease.Refused:
+		b.conflicts = append(b.conflicts, reply)
+	case codeUninitialized:
+		b.uninitialized++
+	case codeDuplicate:
+		b.duplicate = from
 	}
 }
 
-// finish makes a lease of what the servers said, or says why it cannot.
-func (c *Coordinator) finish(ctx context.Context, b *ballot) (piton.Token, error) {
-	formatted := b.granted + b.again + len(b.held)
-	if b.blank > 0 && formatted >= c.majority {
-		c.repairSoon()
+// decide evaluates a ballot and, if it won, commits and returns its token.
+func (c *Coordinator) decide(ctx context.Context, b *ballot) (piton.Token, error) {
+	voters := b.granted + b.committed + len(b.conflicts)
+	if b.uninitialized > 0 && voters >= c.majority {
+		c.repairInBackground()
 	}
 	switch {
-	case b.twice > 0:
-		return 0, fmt.Errorf("%s has answered before, under another address; name each server once", c.servers[b.twice-1].name)
-	case b.again >= c.majority:
-		c.start(ctx, c.commits(b, b.own)) // for those that do not have it yet
-		return b.own, nil
+	case b.duplicate != nil:
+		return 0, fmt.Errorf("%s also responded under another address; list each server once", b.duplicate.name)
+	case b.committed >= c.majority:
+		c.send(ctx, c.commitCalls(b, b.committedToken)) // bring the minority up to date
+		return b.committedToken, nil
 	case b.granted >= c.majority:
-		if err := c.commit(ctx, b); err != nil {
-			return 0, err
-		}
-		return b.token, nil
-	case b.ended != nil:
-		return 0, errors.Join(append(b.errs, b.ended)...)
-	case b.granted+b.again >= c.majority:
-		return 0, &votedInVain{errors.New("an earlier attempt of this holder is done on some servers only")}
-	case formatted >= c.majority:
-		return 0, c.heldBy(b)
-	case b.blank > 0:
+		return b.token, c.commit(ctx, b)
+	case b.ctxErr != nil:
+		return 0, errors.Join(append(b.errs, b.ctxErr)...)
+	case b.granted+b.committed >= c.majority:
+		return 0, &retryableError{errors.New("an earlier attempt committed on only some servers")}
+	case voters >= c.majority:
+		return 0, c.heldError(b)
+	case b.uninitialized > 0:
 		if err := c.repair(ctx); err != nil {
 			return 0, errors.Join(append(b.errs, err)...)
 		}
-		return 0, &votedInVain{errors.New("servers had to be formatted")}
+		return 0, &retryableError{errors.New("servers had to be initialized")}
 	}
-	return 0, c.tooFew(formatted, b.errs)
+	return 0, c.noQuorumError(voters, b.errs)
 }
 
-// commit is phase 2: the greatest token is written where the attempt has the lock, and
-// counts when a majority of those that granted it say so. The others learn it, too.
+// commit runs phase 2: it sends the chosen token to every server and needs a majority to
+// acknowledge it. Only servers that were counted in phase 1 count here, because a late one may
+// have proposed a higher token.
 func (c *Coordinator) commit(ctx context.Context, b *ballot) error {
-	acks, open := 0, b.granted
+	acks, outstanding := 0, b.granted
 	var errs []error
-	ended := c.ask(ctx, c.commits(b, b.token), func(r reply) bool {
+	ctxErr := c.gather(ctx, c.commitCalls(b, b.token), func(r response) bool {
 		if b.epochs[r.from] == "" {
 			return acks >= c.majority
 		}
-		open--
-		if a, _ := r.value.(answer); a.code == done {
+		outstanding--
+		if r.reply().Code == lease.Done {
 			acks++
 		} else if r.err != nil {
 			errs = append(errs, r.err)
 		}
-		return acks >= c.majority || acks+open < c.majority
+		return acks >= c.majority || acks+outstanding < c.majority
 	})
 	switch {
 	case acks >= c.majority:
 		return nil
-	case ended != nil:
-		return errors.Join(append(errs, ended)...)
+	case ctxErr != nil:
+		return errors.Join(append(errs, ctxErr)...)
 	}
-	errs = append(errs, fmt.Errorf("%d of %d servers kept the lock until its token was known, want %d", acks, len(c.servers), c.majority))
-	return &votedInVain{errors.Join(errs...)}
+	errs = append(errs, fmt.Errorf("%d of %d servers committed the token, want %d", acks, len(c.servers), c.majority))
+	return &retryableError{errors.Join(errs...)}
 }
 
-func (c *Coordinator) commits(b *ballot, token piton.Token) []*call {
+func (c *Coordinator) commitCalls(b *ballot, token piton.Token) []*call {
 	calls := make([]*call, len(c.servers))
 	for i := range calls {
 		epoch := b.epochs[i]
 		if token != b.token {
-			epoch = ""
+			epoch = "" // not the token of this vote, so the server must not count it
 		}
-		one := stepCall(commitStep, b.Lock, b.until, b.Holder, b.attempt, int64(token), b.TTL.Milliseconds(), epoch)
+		one := scriptCall(commitScript, b.Lock, b.expires, b.Holder, b.attempt, int64(token), b.TTL.Milliseconds(), epoch)
 		calls[i] = &one
 	}
 	return calls
 }
 
-// heldBy describes who has the lock. When nobody has it yet, since several ask at the
-// same time, a later vote decides between them.
-func (c *Coordinator) heldBy(b *ballot) error {
+// heldError describes the current holder. If no contender has committed a token yet, the vote was
+// split and the error is retryable.
+func (c *Coordinator) heldError(b *ballot) error {
 	e := &piton.HeldError{Lock: b.Lock}
-	var left []time.Duration
-	for _, a := range b.held {
-		left = append(left, a.left)
-		if a.token > e.Token {
-			e.Token, e.Owner = a.token, a.text
+	var remaining []time.Duration
+	for _, conflict := range b.conflicts {
+		remaining = append(remaining, conflict.Remaining)
+		if conflict.Token > e.Token {
+			e.Token, e.Owner = conflict.Token, conflict.Owner
 		}
 	}
 	if e.Token == 0 {
-		return &votedInVain{e}
+		return &retryableError{e}
 	}
-	slices.Sort(left)
-	if missing := c.majority - b.granted - b.again; missing > 0 && missing <= len(left) {
-		e.Remaining = left[missing-1] // until enough of them are free
+	slices.Sort(remaining)
+	if needed := c.majority - b.granted - b.committed; needed > 0 && needed <= len(remaining) {
+		e.Remaining = remaining[needed-1] // until a majority is free
 	}
 	return e
 }
 
-func random() string {
+func randomID() string {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	return hex.EncodeToString(id[:])

@@ -1,5 +1,5 @@
--- ARGV: token.
--- Returns {1} when broken, {0} when the lock is free, {0, token, owner, ms left} when another grant has it.
+-- Force-releases the grant with the given token. ARGV: token.
+-- Returns {1} if broken, {0} if the lock is free, {0, token, owner, ms left} for another grant.
 local lock = redis.call('HMGET', KEYS[1], 'holder', 'token', 'owner')
 if not lock[1] then
   return {0}

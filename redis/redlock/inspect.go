@@ -1,34 +1,27 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/redis/internal/lease"
+	"github.com/pitonlock/piton/redis/internal/redisclient"
+	"github.com/pitonlock/piton/redis/internal/script"
 	"github.com/redis/go-redis/v9"
 )
 
-// seen is a lock at one server.
-type seen struct {
-	holder, owner string
-	token         piton.Token
-	left, ttl     time.Duration // ttl is 0 where it is unknown
-}
-
-// Get implements [piton.Inspector]. A lock is held when a majority of the servers says
-// so of the same grant.
+// Get implements [piton.Inspector]. A lock counts as held if a majority of the servers report the
+// same grant.
 func (c *Coordinator) Get(ctx context.Context, lock string) (piton.Held, bool, error) {
 	if err := piton.ValidateLock(lock); err != nil {
 		return piton.Held{}, false, err
 	}
-	list, err := c.look(ctx, lock, func(ctx context.Context, client redis.UniversalClient) (any, error) {
-		return describe(ctx, client, []string{lock})
+	list, err := c.readMajority(ctx, lock, func(ctx context.Context, client redis.UniversalClient) (any, error) {
+		return describe(ctx, client, []string{lockPrefix + lock})
 	})
 	if err != nil || len(list) == 0 {
 		return piton.Held{}, false, err
@@ -36,23 +29,15 @@ func (c *Coordinator) Get(ctx context.Context, lock string) (piton.Held, bool, e
 	return list[0], true, nil
 }
 
-// List implements [piton.Inspector]. It goes through all keys of each server by SCAN,
-// which does not hold it up; locks that come or go meanwhile may be missing.
+// List implements [piton.Inspector]. It uses SCAN, so it does not block the servers and may miss
+// locks that are acquired or released meanwhile.
 func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
-	list, err := c.look(ctx, "", func(ctx context.Context, client redis.UniversalClient) (any, error) {
-		names, err := scan(ctx, client, prefix)
+	list, err := c.readMajority(ctx, "", func(ctx context.Context, client redis.UniversalClient) (any, error) {
+		found, err := redisclient.Scan(ctx, redisclient.DoWith(client), lockPrefix+prefix, "")
 		if err != nil {
 			return nil, err
 		}
-		all := map[string]seen{}
-		for chunk := range slices.Chunk(names, mostInPipeline) {
-			some, err := describe(ctx, client, chunk)
-			if err != nil {
-				return nil, err
-			}
-			maps.Copy(all, some)
-		}
-		return all, nil
+		return describe(ctx, client, found)
 	})
 	if limit > 0 && len(list) > limit {
 		list = list[:limit]
@@ -60,95 +45,54 @@ func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]pit
 	return list, err
 }
 
-// look asks every server what it has and returns what a majority agrees on, by name.
-func (c *Coordinator) look(ctx context.Context, lock string, do func(context.Context, redis.UniversalClient) (any, error)) ([]piton.Held, error) {
-	type grant struct {
-		lock, holder string
-		token        piton.Token
-	}
-	votes := map[grant][]seen{}
-	answered, errs := 0, []error(nil)
-	ended := c.ask(ctx, c.everywhere(call{lock: lock, do: do}), func(r reply) bool {
+// readMajority runs read on every server and returns the grants that a majority has, sorted by
+// lock name. read must return the result of describe. It is queued behind other calls for lock.
+func (c *Coordinator) readMajority(ctx context.Context, lock string, read callFunc) ([]piton.Held, error) {
+	copiesOf := map[piton.Fence][]piton.Held{}
+	responded, errs := 0, []error(nil)
+	ctxErr := c.gather(ctx, c.toAll(call{lock: lock, do: read}), func(r response) bool {
 		if r.err != nil {
 			errs = append(errs, r.err)
 			return false
 		}
-		answered++
-		for lock, s := range r.value.(map[string]seen) {
-			g := grant{lock, s.holder, s.token}
-			votes[g] = append(votes[g], s)
+		responded++
+		for fence, held := range r.value.(map[piton.Fence]piton.Held) {
+			copiesOf[fence] = append(copiesOf[fence], held)
 		}
-		return answered >= c.majority
+		return responded >= c.majority
 	})
-	if answered < c.majority {
-		return nil, fmt.Errorf("redlock: inspect: %w", c.tooFew(answered, append(errs, ended)))
+	if responded < c.majority {
+		return nil, fmt.Errorf("redlock: inspect: %w", c.noQuorumError(responded, append(errs, ctxErr)))
 	}
 	var list []piton.Held
-	for g, s := range votes {
-		if len(s) < c.majority {
-			continue
+	for _, copies := range copiesOf {
+		if len(copies) >= c.majority {
+			// Report the copy whose expiry costs the lease its majority.
+			slices.SortFunc(copies, func(a, b piton.Held) int { return cmp.Compare(b.Remaining, a.Remaining) })
+			list = append(list, copies[c.majority-1])
 		}
-		// It ends when fewer than a majority have it.
-		slices.SortFunc(s, func(a, b seen) int { return int(b.left - a.left) })
-		last := s[c.majority-1]
-		held := piton.Held{Lock: g.lock, Token: g.token, Owner: s[0].owner, Remaining: last.left}
-		if last.ttl > 0 { // each renewal starts the same TTL anew
-			held.HeartbeatAge = max(last.ttl-last.left, 0)
-		}
-		list = append(list, held)
 	}
 	slices.SortFunc(list, func(a, b piton.Held) int { return strings.Compare(a.Lock, b.Lock) })
 	return list, nil
 }
 
-// scan returns the names of the locks that one server has.
-func scan(ctx context.Context, client redis.UniversalClient, prefix string) ([]string, error) {
-	pattern := lockPrefix + globEscaper.Replace(prefix) + "*"
-	var names []string
-	for cursor := uint64(0); ; {
-		keys, next, err := client.Scan(ctx, cursor, pattern, 1000).Result()
-		if err != nil {
-			return nil, err
+// describe reads lock keys on one server. It omits locks that are free, uncommitted or have no TTL.
+func describe(ctx context.Context, client redis.UniversalClient, lockKeys []string) (map[piton.Fence]piton.Held, error) {
+	found := make(map[piton.Fence]piton.Held, len(lockKeys))
+	for chunk := range slices.Chunk(lockKeys, script.MaxBatch) {
+		calls := make([]script.Call, len(chunk))
+		for i, key := range chunk {
+			calls[i].Keys = []string{key}
 		}
-		for _, key := range keys {
-			names = append(names, strings.TrimPrefix(key, lockPrefix))
+		for i, reply := range lease.Describe.Batch(ctx, client, calls) {
+			if reply.Err != nil {
+				return nil, reply.Err
+			}
+			lock := strings.TrimPrefix(chunk[i], lockPrefix)
+			if e, held := lease.ParseEntry(lock, reply.Values); held && e.Remaining > 0 {
+				found[piton.Fence{Lock: lock, Token: e.Token, Holder: e.Holder}] = e.Held
+			}
 		}
-		if cursor = next; cursor == 0 {
-			return names, nil
-		}
-	}
-}
-
-var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`)
-
-// describe looks locks up at one server, leaving out those that are free or that
-// nobody has finished to take.
-func describe(ctx context.Context, client redis.UniversalClient, locks []string) (map[string]seen, error) {
-	pipe := client.Pipeline()
-	fields := make([]*redis.SliceCmd, len(locks))
-	left := make([]*redis.DurationCmd, len(locks))
-	for i, lock := range locks {
-		fields[i] = pipe.HMGet(ctx, lockPrefix+lock, "holder", "token", "owner", "ttl")
-		left[i] = pipe.PTTL(ctx, lockPrefix+lock)
-	}
-	if _, err := pipe.Exec(ctx); err != nil && !errors.Is(err, redis.Nil) {
-		return nil, err
-	}
-	found := make(map[string]seen, len(locks))
-	for i, lock := range locks {
-		values := fields[i].Val()
-		text, _ := values[1].(string)
-		token, err := strconv.ParseInt(text, 10, 64)
-		if err != nil || left[i].Val() < 0 {
-			continue
-		}
-		s := seen{token: piton.Token(token), left: max(left[i].Val(), time.Millisecond)}
-		s.holder, _ = values[0].(string)
-		s.owner, _ = values[2].(string)
-		ttl, _ := values[3].(string)
-		ms, _ := strconv.ParseInt(ttl, 10, 64)
-		s.ttl = time.Duration(ms) * time.Millisecond
-		found[lock] = s
 	}
 	return found, nil
 }

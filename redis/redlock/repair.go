@@ -10,95 +10,97 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pitonlock/piton/redis/internal/lease"
 	"github.com/pitonlock/piton/redis/internal/script"
 )
 
 const (
-	repairTime  = 5 * time.Second
-	repairPause = time.Second // between repairs that nobody waits for
+	repairTimeout  = 5 * time.Second
+	repairInterval = time.Second // minimum time between background repairs
 )
 
-var errFirstUse = errors.New("the first use of new servers needs all of them: start those that don't answer, or name others in their place")
+var errFirstUse = errors.New("all servers must be reachable on first use; start or replace the missing ones")
 
-// repairs lets one repair run at a time.
-type repairs struct {
+// repairState lets a Coordinator run one repair at a time.
+type repairState struct {
 	mu      sync.Mutex
-	running *repairing // nil: none
-	next    time.Time  // when one that nobody waits for may begin
+	running *repairRun // nil if none
+	next    time.Time  // earliest start of the next background repair
 }
 
-type repairing struct {
-	over chan struct{}
-	err  error // when over
+// repairRun is one repair. It tracks its progress so that a caller that times out can say why.
+type repairRun struct {
+	done chan struct{}
+	err  error // valid once done is closed
 
-	mu     sync.Mutex
-	silent []string // servers that it waits for
-	known  int      // servers that have their memory
+	mu          sync.Mutex
+	pending     []string // servers that have not responded to step 1
+	initialized int      // servers that responded and still have their data
 }
 
-// answered takes one server's answer to the first step.
-func (r *repairing) answered(name string, formatted bool) {
+func (r *repairRun) recordResponse(name string, initialized bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.silent = slices.DeleteFunc(r.silent, func(other string) bool { return other == name })
-	if formatted {
-		r.known++
+	r.pending = slices.DeleteFunc(r.pending, func(other string) bool { return other == name })
+	if initialized {
+		r.initialized++
 	}
 }
 
-// interrupted is the error of who cannot wait for it any longer.
-func (r *repairing) interrupted(cause error) error {
+// interruptedError explains what the repair was waiting for when cause ended the wait.
+func (r *repairRun) interruptedError(cause error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	names := strings.Join(r.silent, ", ")
+	names := strings.Join(r.pending, ", ")
 	switch {
 	case names == "":
 		return fmt.Errorf("repair: %w", cause)
-	case r.known == 0: // none says that there has been a lease
-		return fmt.Errorf("no answer from %s; %w: %w", names, errFirstUse, cause)
+	case r.initialized == 0:
+		return fmt.Errorf("no response from %s; %w: %w", names, errFirstUse, cause)
 	}
-	return fmt.Errorf("repair: no answer from %s: %w", names, cause)
+	return fmt.Errorf("repair: no response from %s: %w", names, cause)
 }
 
-// beginRepair begins a repair, or joins the one that runs.
-func (c *Coordinator) beginRepair() *repairing {
+// beginRepair returns the running repair, starting one if necessary.
+func (c *Coordinator) beginRepair() *repairRun {
 	c.repairs.mu.Lock()
 	defer c.repairs.mu.Unlock()
 	if r := c.repairs.running; r != nil {
 		return r
 	}
-	r := &repairing{over: make(chan struct{})}
+	r := &repairRun{done: make(chan struct{})}
 	for _, s := range c.servers {
-		r.silent = append(r.silent, s.name)
+		r.pending = append(r.pending, s.name)
 	}
 	c.repairs.running = r
-	c.underWay.add(1)
+	c.inFlight.add(1)
 	go func() {
-		defer c.underWay.add(-1)
-		ctx, cancel := context.WithTimeout(context.Background(), repairTime)
+		defer c.inFlight.add(-1)
+		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
 		defer cancel()
-		r.err = c.format(ctx, r)
+		r.err = c.runRepair(ctx, r)
 		c.repairs.mu.Lock()
 		defer c.repairs.mu.Unlock()
-		c.repairs.running, c.repairs.next = nil, time.Now().Add(repairPause)
-		close(r.over)
+		c.repairs.running, c.repairs.next = nil, time.Now().Add(repairInterval)
+		close(r.done)
 	}()
 	return r
 }
 
-// repair repairs the servers that are not formatted and waits for the end of that.
+// repair initializes the servers that are new or have lost their data. If ctx ends first, the
+// repair continues in the background.
 func (c *Coordinator) repair(ctx context.Context) error {
 	r := c.beginRepair()
 	select {
-	case <-r.over:
+	case <-r.done:
 		return r.err
 	case <-ctx.Done():
-		return r.interrupted(context.Cause(ctx))
+		return r.interruptedError(context.Cause(ctx))
 	}
 }
 
-// repairSoon repairs them while others do the work.
-func (c *Coordinator) repairSoon() {
+// repairInBackground starts a repair unless one ran recently.
+func (c *Coordinator) repairInBackground() {
 	c.repairs.mu.Lock()
 	due := time.Now().After(c.repairs.next)
 	c.repairs.mu.Unlock()
@@ -107,87 +109,97 @@ func (c *Coordinator) repairSoon() {
 	}
 }
 
-// format makes the servers that have lost their memory vote again, as the package
-// documentation has it.
-func (c *Coordinator) format(ctx context.Context, progress *repairing) error {
-	id := random()
+// runRepair lets uninitialized servers vote again without ever lowering a token:
+//
+//  1. Find the uninitialized servers and tag them with the repair's ID.
+//  2. On a majority of all servers, atomically start a new epoch and read the token bounds. An
+//     acquisition either committed before that and is covered by the bounds, or fails in phase 2.
+//  3. Write the bounds to the servers that still carry the ID.
+func (c *Coordinator) runRepair(ctx context.Context, run *repairRun) error {
+	id, n := randomID(), len(c.servers)
+	var initialized, empty []int // server indexes
 	var errs []error
-	n := len(c.servers)
-	formatted, blanks := make([]*call, n), make([]int, 0, n)
-	known, bump := 0, c.repairStep(bumpStep, id)
-	ended := c.ask(ctx, c.everywhere(c.repairStep(beginStep, id)), func(r reply) bool {
-		a, _ := r.value.(answer)
+	ctxErr := c.gather(ctx, c.toAll(repairCall(repairBeginScript, id)), func(r response) bool {
+		hasData := r.reply().Code == lease.Done
 		switch {
 		case r.err != nil:
 			errs = append(errs, r.err)
 			return false
-		case a.code == done:
-			formatted[r.from] = &bump
-			known++
+		case hasData:
+			initialized = append(initialized, r.from)
 		default:
-			blanks = append(blanks, r.from)
+			empty = append(empty, r.from)
 		}
-		progress.answered(c.servers[r.from].name, a.code == done)
-		return known >= c.majority && len(blanks) > 0
+		run.recordResponse(c.servers[r.from].name, hasData)
+		return len(initialized) >= c.majority && len(empty) > 0
 	})
-	if ended != nil {
-		return progress.interrupted(errors.Join(append(errs, context.Cause(ctx))...))
+	if ctxErr != nil {
+		return run.interruptedError(errors.Join(append(errs, context.Cause(ctx))...))
 	}
-	if len(blanks) == 0 {
-		return nil // others did it
+	if len(empty) == 0 {
+		return nil // another client was faster
 	}
-	clock, used, ahead, bumped := int64(0), "0", map[string]int64{}, 0
-	ended = c.ask(ctx, formatted, func(r reply) bool {
-		a, _ := r.value.(answer)
-		if r.err != nil || a.code != done {
+
+	bounds, epochErr := c.advanceEpoch(ctx, id, initialized)
+	cause := errors.Join(append(errs, epochErr)...)
+	isFirstUse := bounds.sources+len(empty) == n && !bounds.used
+	switch {
+	case bounds.sources >= c.majority || isFirstUse:
+		return c.initialize(ctx, id, empty, bounds)
+	case len(initialized) == 0 && len(empty) < n:
+		return fmt.Errorf("%d of %d servers are uninitialized; %w: %w", len(empty), n, errFirstUse, cause)
+	}
+	err := fmt.Errorf("cannot recover tokens: %d of %d servers have their data and %d lost it", bounds.sources, n, len(empty))
+	if cause != nil {
+		return fmt.Errorf("%w: %w", err, cause)
+	}
+	return fmt.Errorf("%w; wait for the longest TTL, then run DEL %s on every server", err, masterKey)
+}
+
+// tokenBounds is an upper bound on all tokens that some servers have stored.
+type tokenBounds struct {
+	sources int              // number of servers that contributed
+	used    bool             // whether any lease was ever granted
+	clock   int64            // bound for all locks not in ahead
+	ahead   map[string]int64 // by lock key
+}
+
+// advanceEpoch is step 2 of a repair. It returns what it could read, even with an error.
+func (c *Coordinator) advanceEpoch(ctx context.Context, id string, servers []int) (tokenBounds, error) {
+	bounds := tokenBounds{ahead: map[string]int64{}}
+	var errs []error
+	ctxErr := c.gather(ctx, c.toSome(repairCall(repairEpochScript, id), servers...), func(r response) bool {
+		reply := r.reply()
+		if reply.Code != lease.Done {
 			errs = append(errs, r.err)
 			return false
 		}
-		bumped++
-		clock = max(clock, int64(a.token))
-		used = max(used, a.text)
-		for i := 1; i+1 < len(a.more); i += 2 {
-			token, _ := strconv.ParseInt(a.more[i+1], 10, 64)
-			ahead[a.more[i]] = max(ahead[a.more[i]], token)
+		bounds.sources++
+		bounds.clock = max(bounds.clock, int64(reply.Token))
+		bounds.used = bounds.used || reply.Extra[0] == "1"
+		for pair := range slices.Chunk(reply.Extra[1:], 2) {
+			token, _ := strconv.ParseInt(pair[1], 10, 64)
+			bounds.ahead[pair[0]] = max(bounds.ahead[pair[0]], token)
 		}
-		return bumped >= c.majority
+		return bounds.sources >= c.majority
 	})
-	fresh := bumped+len(blanks) == n && used == "0"
-	if bumped < c.majority && !fresh {
-		if ended != nil {
-			errs = append(errs, ended)
-		}
-		if known == 0 && len(blanks) < n {
-			return fmt.Errorf("%d of %d servers are not formatted; %w: %w", len(blanks), n, errFirstUse, errors.Join(errs...))
-		}
-		return c.cannotRepair(bumped, len(blanks), errs)
-	}
-	args := []any{id, clock, used}
-	for lock, token := range ahead {
+	return bounds, errors.Join(append(errs, ctxErr)...)
+}
+
+// initialize is step 3 of a repair.
+func (c *Coordinator) initialize(ctx context.Context, id string, servers []int, bounds tokenBounds) error {
+	args := []any{id, bounds.clock, bounds.used} // go-redis sends a bool as 1 or 0
+	for lock, token := range bounds.ahead {
 		args = append(args, lock, token)
 	}
-	write, writes := c.repairStep(formatStep, args...), make([]*call, n)
-	for _, i := range blanks {
-		writes[i] = &write
-	}
-	errs = nil
-	ended = c.ask(ctx, writes, func(r reply) bool {
-		if r.err != nil {
-			errs = append(errs, r.err)
-		}
-		return false
+	var errs []error
+	ctxErr := c.gather(ctx, c.toSome(repairCall(repairFinishScript, args...), servers...), func(r response) bool {
+		errs = append(errs, r.err)
+		return false // wait for all of them
 	})
-	return errors.Join(append(errs, ended)...)
+	return errors.Join(append(errs, ctxErr)...)
 }
 
-func (c *Coordinator) repairStep(s script.Script, args ...any) call {
-	return stepCall(s, "", time.Time{}, args...)
-}
-
-func (c *Coordinator) cannotRepair(formatted, blank int, errs []error) error {
-	err := fmt.Errorf("%d of %d servers have their memory and %d have none, so that nobody knows which tokens were given", formatted, len(c.servers), blank)
-	if len(errs) > 0 {
-		return fmt.Errorf("%w: %w", err, errors.Join(errs...))
-	}
-	return fmt.Errorf("%w; when no lease can be alive, DEL %s on every server makes a new beginning", err, masterKey)
+func repairCall(s script.Script, args ...any) call {
+	return scriptCall(s, "", time.Time{}, args...)
 }

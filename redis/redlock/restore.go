@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,155 +12,151 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// round is one renewal of some leases. What a majority of the servers confirms is
-// written back on those where the lock is free, so that a lease outlives that one
-// server after the other comes back empty. Nobody waits for that, and a server may
-// answer when the renewal has long returned.
-type round struct {
-	c      *Coordinator
-	grants []piton.Grant
-	sent   time.Time // before the first request
-	ends   []uint32  // of the locks, as they were then
+// restorer follows one batch of renewals and writes the leases that a majority renewed to the
+// servers where they are missing. This lets a lease survive a rolling restart of servers without
+// persistence. It works in the background, and may get responses after RenewBatch has returned.
+type restorer struct {
+	c        *Coordinator
+	grants   []piton.Grant
+	sent     time.Time // taken before the first request
+	releases []uint32  // by grant: the lock's release count at that time
 
 	mu        sync.Mutex
-	confirmed []bool // by a majority; nil: not known yet
-	lacking   []lack // answers that came before that
+	confirmed []bool // by grant: whether a majority renewed it; nil until known
+	pending   []gap  // found while confirmed was nil
 }
 
-// lack is a server's answer that it has nothing of the leases.
-type lack struct {
-	server int
-	free   []freed
-	blank  bool // it is not formatted
+// gap is what one server is missing.
+type gap struct {
+	server        int
+	missing       []missingLease
+	uninitialized bool
 }
 
-// freed is a lock that is free at a server.
-type freed struct {
-	lease int           // in the round
-	at    time.Duration // the server's own time when it said so
+type missingLease struct {
+	grant      int           // index into restorer.grants
+	serverTime time.Duration // the server's clock when it reported the lock free
 }
 
-func (c *Coordinator) begin(grants []piton.Grant) *round {
-	return &round{c: c, grants: grants, sent: time.Now(), ends: c.ends.now(grants)}
+func (c *Coordinator) newRestorer(grants []piton.Grant) *restorer {
+	return &restorer{c: c, grants: grants, sent: time.Now(), releases: c.releases.snapshot(grants)}
 }
 
-// note takes one server's answers.
-func (r *round) note(server int, outcomes []outcome) {
-	l := lack{server: server}
-	for n, o := range outcomes {
+// observe records one server's results.
+func (r *restorer) observe(server int, renewals []renewal) {
+	g := gap{server: server}
+	for n, renewal := range renewals {
 		switch {
-		case o.err != nil:
-		case o.code == free:
-			l.free = append(l.free, freed{n, time.Duration(o.token) * time.Millisecond})
-		case o.code == blank:
-			l.blank = true
+		case renewal.err != nil:
+		case renewal.Code == codeFree:
+			g.missing = append(g.missing, missingLease{n, time.Duration(renewal.Token) * time.Millisecond})
+		case renewal.Code == codeUninitialized:
+			g.uninitialized = true
 		}
 	}
-	if len(l.free) == 0 && !l.blank {
+	if len(g.missing) == 0 && !g.uninitialized {
 		return
 	}
 	r.mu.Lock()
-	known := r.confirmed != nil
-	if !known {
-		r.lacking = append(r.lacking, l)
+	decided := r.confirmed != nil
+	if !decided {
+		r.pending = append(r.pending, g)
 	}
 	r.mu.Unlock()
-	if known {
-		r.restore(l)
+	if decided {
+		r.restore(g)
 	}
 }
 
-// decide says which leases a majority has confirmed. Before that nothing is written
-// back: a holder whose lease is over would bring it to life again.
-func (r *round) decide(confirmed []bool) {
+// confirm records which grants a majority renewed and starts restoring them. Restoring any earlier
+// could revive an expired lease.
+func (r *restorer) confirm(confirmed []bool) {
 	r.mu.Lock()
-	lacking := r.lacking
-	r.confirmed, r.lacking = confirmed, nil
+	pending := r.pending
+	r.confirmed, r.pending = confirmed, nil
 	r.mu.Unlock()
-	for _, l := range lacking {
-		r.restore(l)
+	for _, g := range pending {
+		r.restore(g)
 	}
 }
 
-// restore queues what has to be written back on one server, in the lanes of the locks.
-func (r *round) restore(l lack) {
-	if l.blank { // a majority of the others has a lease, and so its memory
-		for _, confirmed := range r.confirmed {
-			if confirmed {
-				r.c.repairSoon()
-				break
-			}
+func (r *restorer) restore(g gap) {
+	// A confirmed renewal shows that a majority has its data, so a repair can succeed.
+	if g.uninitialized && slices.Contains(r.confirmed, true) {
+		r.c.repairInBackground()
+	}
+	byLane := map[uint64][]missingLease{}
+	for _, m := range g.missing {
+		if r.confirmed[m.grant] {
+			lane := laneOf(r.grants[m.grant].Lock)
+			byLane[lane] = append(byLane[lane], m)
 		}
 	}
-	byLane := map[uint64][]freed{}
-	for _, f := range l.free {
-		if r.confirmed[f.lease] {
-			lane := laneOf(r.grants[f.lease].Lock)
-			byLane[lane] = append(byLane[lane], f)
-		}
-	}
-	for _, some := range byLane {
-		r.queue(l.server, some)
+	for _, missing := range byLane {
+		r.enqueue(g.server, missing)
 	}
 }
 
-// queue is restore for the locks of one lane. What was released meanwhile is left out;
-// what is released from now on comes after it.
-func (r *round) queue(server int, some []freed) {
+// enqueue restores leases that share a lane. It holds releases.mu throughout, so a release either
+// came first and the lease is skipped, or is queued behind the restore.
+func (r *restorer) enqueue(server int, missing []missingLease) {
 	var batch []script.Call
-	var one call
-	r.c.ends.mu.Lock()
-	defer r.c.ends.mu.Unlock()
-	for _, f := range some {
-		g := r.grants[f.lease]
-		until := r.sent.Add(g.TTL)
-		left := time.Until(until)
-		if left < time.Millisecond || r.c.ends.n[stripe(g.Lock)] != r.ends[f.lease] {
+	var restore call
+	r.c.releases.mu.Lock()
+	defer r.c.releases.mu.Unlock()
+	for _, m := range missing {
+		g := r.grants[m.grant]
+		expires := r.sent.Add(g.TTL)
+		remaining := time.Until(expires)
+		released := r.c.releases.n[stripeOf(g.Lock)] != r.releases[m.grant]
+		if released || remaining < time.Millisecond {
 			continue
 		}
-		// The confirmed time counts from before the first request; for the server, which
-		// answered after that and before now, it ends no later than this.
-		end := f.at + left
-		batch = append(batch, script.Call{Keys: keys(g.Lock), Args: []any{g.Holder, int64(g.Token), g.Ref, end.Milliseconds(), g.TTL.Milliseconds()}})
-		one.lock = g.Lock
-		if until.After(one.until) {
-			one.until = until
+		// serverTime lies in the past, so this deadline on the server's own clock is no later
+		// than expires, however long the request is delayed.
+		deadline := m.serverTime + remaining
+		batch = append(batch, script.Call{
+			Keys: keys(g.Lock),
+			Args: []any{g.Holder, int64(g.Token), g.Ref, deadline.Milliseconds(), g.TTL.Milliseconds()},
+		})
+		restore.lock = g.Lock
+		if expires.After(restore.expires) {
+			restore.expires = expires
 		}
 	}
 	if len(batch) == 0 {
 		return
 	}
-	one.do = func(ctx context.Context, client redis.UniversalClient) (any, error) {
-		return restoreStep.Batch(ctx, client, batch), nil
+	restore.do = func(ctx context.Context, client redis.UniversalClient) (any, error) {
+		return restoreScript.Batch(ctx, client, batch), nil
 	}
-	calls := make([]*call, len(r.c.servers))
-	calls[server] = &one
-	r.c.start(context.Background(), calls)
+	r.c.send(context.Background(), r.c.toSome(restore, server))
 }
 
-// ends counts releases, so that a renewal that was under way meanwhile writes nothing
-// back. Locks share counters: that one is not written back for the sake of another is
-// made up for by the next renewal.
-type ends struct {
+const releaseStripes = 1024
+
+// releaseCounts lets a restorer detect that a lock was released during the renewal. Locks share
+// counters; a collision only postpones a restore to the next renewal.
+type releaseCounts struct {
 	mu sync.Mutex
-	n  [1024]uint32
+	n  [releaseStripes]uint32
 }
 
-func stripe(lock string) uint64 { return maphash.String(seed, lock) >> 32 % 1024 }
+func stripeOf(lock string) uint64 { return maphash.String(seed, lock) >> 32 % releaseStripes }
 
-// add comes before what ends a lease is queued.
-func (e *ends) add(lock string) {
+// add must be called before the release is queued.
+func (e *releaseCounts) add(lock string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.n[stripe(lock)]++
+	e.n[stripeOf(lock)]++
 }
 
-func (e *ends) now(grants []piton.Grant) []uint32 {
+func (e *releaseCounts) snapshot(grants []piton.Grant) []uint32 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n := make([]uint32, len(grants))
 	for i, g := range grants {
-		n[i] = e.n[stripe(g.Lock)]
+		n[i] = e.n[stripeOf(g.Lock)]
 	}
 	return n
 }

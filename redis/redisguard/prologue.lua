@@ -1,8 +1,8 @@
---[[ What stands before every script that writes. It becomes one line, which the script
-     goes on, so that the numbers of lines in errors are the script's own.
-     KEYS and ARGV end with what is meant for this part, and begin with the script's. ]]
+--[[ Prepended to every fenced script. It pops its own arguments off KEYS and ARGV, and returns
+     {0, token, holder} unless the fence equals the mark. This file is joined into one line to
+     preserve the body's line numbers, so it may use only block comments. ]]
 piton.mark = table.remove(KEYS)
-piton.operation = table.remove(ARGV) --[[ empty: it is not remembered ]]
+piton.operation = table.remove(ARGV) --[[ empty if the operation has no ID ]]
 piton.retention = table.remove(ARGV)
 piton.holder = table.remove(ARGV)
 piton.token = table.remove(ARGV)

@@ -1,5 +1,6 @@
--- The last step of a repair. ARGV: repair, clock, used, lock, token, lock, token, ...
--- Returns {1} when the server is formatted, {0} when it has lost its memory since the repair began, or another one came.
+-- Repair step 3: installs the token bounds. ARGV: repair ID, clock, used, lock, token, ...
+-- Returns {1} if the server is now initialized, {0} if it lost its data again or another repair
+-- has taken over.
 if redis.call('HEXISTS', KEYS[3], 'epoch') == 1 then
   return {1}
 end
