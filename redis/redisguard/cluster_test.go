@@ -18,14 +18,24 @@ var oddNames = []string{
 	strings.Repeat("{", piton.MaxLockBytes), strings.Repeat("🧗", piton.MaxLockBytes/4),
 }
 
-// All keys of a lock are in one slot, and each is its own.
-func TestKeysOfOddNames(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
+// startCluster starts a Cluster that never fails over on its own, however slow its nodes are.
+func startCluster(t *testing.T) *servertest.RedisCluster {
+	t.Helper()
+	c := servertest.StartRedisCluster(t)
+	for _, node := range c.Nodes() {
+		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
+	}
+	return c
+}
+
+func TestLongKeysAreUniqueAndShareASlot(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs(), ContextTimeoutEnabled: true})
 	t.Cleanup(func() { must(t, client.Close()) })
 	byGoRedis, err := redisguard.New(client)
 	must(t, err)
-	other := byRueidis(t, cluster.Addrs()...)
+	other := openRueidis(t, cluster.Addrs()...)
 	seen := map[string]bool{}
 	for token, lock := range oddNames {
 		f := piton.Fence{Lock: lock, Token: piton.Token(token + 1), Holder: "h"}
@@ -33,7 +43,7 @@ func TestKeysOfOddNames(t *testing.T) {
 		for _, name := range oddNames {
 			key := byGoRedis.Key(lock, name)
 			if seen[key] || strings.HasPrefix(key, "piton:{") {
-				t.Errorf("the key %q of %q and %q is another's", key, lock, name)
+				t.Errorf("key %q for %q and %q collides with another", key, lock, name)
 			}
 			seen[key] = true
 			do(t, byGoRedis, f, cmd("SET", key, lock+name))
@@ -44,13 +54,13 @@ func TestKeysOfOddNames(t *testing.T) {
 	}
 	t.Run("keys outside", func(t *testing.T) {
 		for name, g := range map[string]*redisguard.Guard{"go-redis": byGoRedis, "rueidis": other} {
-			keysOutside(t, name, g)
+			testKeyOutsideSlot(t, name, g)
 		}
 	})
 }
 
-// keysOutside: a Cluster refuses keys that are not in the lock's slot, and nothing is done.
-func keysOutside(t *testing.T, name string, g *redisguard.Guard) {
+// testKeyOutsideSlot checks that a Cluster rejects the whole write.
+func testKeyOutsideSlot(t *testing.T, name string, g *redisguard.Guard) {
 	f := fence("outside", 1)
 	inside, outside := g.Key("outside", "x"), g.Key("b", "x")
 	must(t, g.Seal(t.Context(), f))
@@ -62,32 +72,33 @@ func keysOutside(t *testing.T, name string, g *redisguard.Guard) {
 		}
 	}
 	if got := do(t, g, f, cmd("EXISTS", inside))[0]; got != int64(0) {
-		t.Errorf("%s: something was carried out", name)
+		t.Errorf("%s: something was executed", name)
 	}
 }
 
-// While the slot moves, a write is carried out or answered TRYAGAIN; the mark goes along.
-func TestTheSlotOfAMarkMoves(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
+// During a migration each write either runs or gets TRYAGAIN, and the mark moves with the slot.
+func TestLongWritesDuringSlotMigration(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs(), ContextTimeoutEnabled: true})
 	t.Cleanup(func() { must(t, client.Close()) })
 	guard, err := redisguard.New(client)
 	must(t, err)
-	guards := []*redisguard.Guard{guard, byRueidis(t, cluster.Addrs()...)}
-	old, young := fence("a", 1), fence("a", 2)
+	guards := []*redisguard.Guard{guard, openRueidis(t, cluster.Addrs()...)}
+	old, newer := fence("a", 1), fence("a", 2)
 	key := guard.Key("a", "n")
-	must(t, guard.Seal(t.Context(), old), guard.Seal(t.Context(), young))
-	do(t, guard, young, cmd("SET", key, 0))
+	must(t, guard.Seal(t.Context(), old), guard.Seal(t.Context(), newer))
+	do(t, guard, newer, cmd("SET", key, 0))
 	done, again := 0, 0
 	write := func() {
 		t.Helper()
 		for _, g := range guards {
-			_, err := g.Do(t.Context(), young, cmd("INCR", key))
+			_, err := g.Do(t.Context(), newer, cmd("INCR", key))
 			_, oldErr := g.Do(t.Context(), old, cmd("INCR", key))
 			switch {
 			case err == nil:
 				done++
-				wantStale(t, oldErr, old, young)
+				wantStale(t, oldErr, old, newer)
 			case strings.Contains(err.Error(), "TRYAGAIN") && !errors.Is(err, piton.ErrUnknown) && oldErr != nil:
 				again++
 			default:
@@ -111,15 +122,14 @@ func TestTheSlotOfAMarkMoves(t *testing.T) {
 		node.Command(t, "CLUSTER", "SETSLOT", slot, "NODE", targetID)
 	}
 	write()
-	if got := do(t, guard, young, cmd("GET", key))[0]; got != fmt.Sprint(done) || done != 6 || again != 2 {
+	if got := do(t, guard, newer, cmd("GET", key))[0]; got != fmt.Sprint(done) || done != 6 || again != 2 {
 		t.Errorf("n is %v after %d writes, %d to be tried again; want 6 and 2", got, done, again)
 	}
 }
 
-// A single server takes any key.
 func TestAnyKeyOnASingleServer(t *testing.T) {
 	server := servertest.SharedRedis(t)
-	g, f := on(t, server.Addr()), fence("any key", 1)
+	g, f := openGoRedis(t, server.Addr()), fence("any key", 1)
 	must(t, g.Seal(t.Context(), f))
 	do(t, g, f, cmd("SET", "a key of the application", "1"), cmd("SET", "{another}", "2"))
 	if got := server.Command(t, "MGET", "a key of the application", "{another}"); !reflect.DeepEqual(got, []any{"1", "2"}) {

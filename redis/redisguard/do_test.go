@@ -46,11 +46,10 @@ func testCommandsAndTheirReplies(t *testing.T, g *redisguard.Guard, _ *servertes
 	}
 }
 
-// A refusal leaves everything as it was.
-func TestRefusals(t *testing.T) { eachLibrary(t, testRefusals) }
+func TestRejectedFenceWritesNothing(t *testing.T) { eachLibrary(t, testRejectedFenceWritesNothing) }
 
-func testRefusals(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
-	ctx, old, young := t.Context(), fence("a", 9), fence("a", 10) // as text, "9" is greater
+func testRejectedFenceWritesNothing(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
+	ctx, old, newer := t.Context(), fence("a", 9), fence("a", 10) // as text, "9" is greater
 	key := g.Key("a", "x")
 	twin := piton.Fence{Lock: "a", Token: 9, Holder: "twin"}
 	write := func(f piton.Fence) error {
@@ -60,21 +59,22 @@ func testRefusals(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
 	wantNotSealed(t, write(old))
 	must(t, g.Seal(ctx, old), g.Seal(ctx, old))
 	do(t, g, old, cmd("SET", key, "right"))
-	wantNotSealed(t, write(young))
+	wantNotSealed(t, write(newer))
 	wantStale(t, write(twin), twin, old)
 	wantStale(t, g.Seal(ctx, twin), twin, old)
-	must(t, g.Seal(ctx, young))
-	wantStale(t, write(old), old, young)
-	wantStale(t, g.Seal(ctx, old), old, young)
+	must(t, g.Seal(ctx, newer))
+	wantStale(t, write(old), old, newer)
+	wantStale(t, g.Seal(ctx, old), old, newer)
 	if got := server.Command(t, "GET", key); got != "right" {
 		t.Errorf("the value is %q", got)
 	}
 }
 
-// Redis undoes nothing: what stands before a refused command stays.
-func TestACommandThatFails(t *testing.T) { eachLibrary(t, testACommandThatFails) }
+func TestFailedCommandKeepsEarlierWrites(t *testing.T) {
+	eachLibrary(t, testFailedCommandKeepsEarlierWrites)
+}
 
-func testACommandThatFails(t *testing.T, g *redisguard.Guard, _ *servertest.Redis) {
+func testFailedCommandKeepsEarlierWrites(t *testing.T, g *redisguard.Guard, _ *servertest.Redis) {
 	f, text, n := fence("a", 1), g.Key("a", "text"), g.Key("a", "n")
 	must(t, g.Seal(t.Context(), f))
 	_, err := g.Do(t.Context(), f, cmd("SET", text, "x"), cmd("INCR", n), cmd("LPUSH", text, "y"), cmd("INCR", n))
@@ -83,14 +83,13 @@ func testACommandThatFails(t *testing.T, g *redisguard.Guard, _ *servertest.Redi
 		t.Errorf("got %v; want the third command refused by WRONGTYPE", err)
 	}
 	if got := do(t, g, f, cmd("MGET", text, n))[0]; !reflect.DeepEqual(got, []any{"x", "1"}) {
-		t.Errorf("after two commands that were carried out: %q", got)
+		t.Errorf("after two commands that were executed: %q", got)
 	}
 }
 
-// What can be found before the first command is.
-func TestWrongCommandsAreFoundBefore(t *testing.T) { eachLibrary(t, testWrongCommandsAreFoundBefore) }
+func TestInvalidCommandRunsNothing(t *testing.T) { eachLibrary(t, testInvalidCommandRunsNothing) }
 
-func testWrongCommandsAreFoundBefore(t *testing.T, g *redisguard.Guard, _ *servertest.Redis) {
+func testInvalidCommandRunsNothing(t *testing.T, g *redisguard.Guard, _ *servertest.Redis) {
 	f, a, b := fence("a", 1), g.Key("a", "a"), g.Key("a", "b")
 	must(t, g.Seal(t.Context(), f))
 	many := make([]any, 5000)
@@ -99,16 +98,16 @@ func testWrongCommandsAreFoundBefore(t *testing.T, g *redisguard.Guard, _ *serve
 	}
 	for want, wrong := range map[string]redisguard.Command{
 		"Invalid command": cmd("SETT", a, 1),
-		"command 2 is wrong: ERR Invalid number of arguments": cmd("SET", a),
-		"Invalid number":        cmd("INCR"),
-		"ERR Invalid command":   cmd("NONSENSE"),
-		"which is not declared": cmd("LMPOP", 1, a, "LEFT"),
-		"only Seal writes":      cmd("DEL", a, "piton:{a}:mark"),
-		"argument 2 is a bool":  cmd("SET", a, true),
-		"it has no name":        cmd(""),
-		"not made by Cmd":       {},
-		"no key at 3":           cmd("SET", a, "1").KeysAt(3),
-		"5001 words":            cmd("DEL", many...),
+		"command 2 is invalid: ERR Invalid number of arguments": cmd("SET", a),
+		"Invalid number":       cmd("INCR"),
+		"ERR Invalid command":  cmd("NONSENSE"),
+		"is not declared":      cmd("LMPOP", 1, a, "LEFT"),
+		"only Seal writes":     cmd("DEL", a, "piton:{a}:mark"),
+		"argument 2 is a bool": cmd("SET", a, true),
+		"name is empty":        cmd(""),
+		"zero Command":         {},
+		"key position 3":       cmd("SET", a, "1").KeysAt(3),
+		"5001 words":           cmd("DEL", many...),
 	} {
 		_, err := g.Do(t.Context(), f, cmd("SET", b, "1"), wrong)
 		var failed *redisguard.CommandError
@@ -122,9 +121,8 @@ func testWrongCommandsAreFoundBefore(t *testing.T, g *redisguard.Guard, _ *serve
 	do(t, g, f, cmd("RPUSH", a, 2, 1), cmd("LMPOP", 2, b, a, "LEFT").KeysAt(2, 3), cmd("SORT", a, "STORE", b).KeysAt(1, 3))
 }
 
-// The keys of the usual commands are known.
-func TestKeysOfCommands(t *testing.T) {
-	g := on(t, servertest.SharedRedis(t).Addr())
+func TestCmdFindsKeys(t *testing.T) {
+	g := openGoRedis(t, servertest.SharedRedis(t).Addr())
 	f := fence("keys of commands", 1)
 	key := func(name string) string { return g.Key(f.Lock, name) }
 	must(t, g.Seal(t.Context(), f))
@@ -141,8 +139,8 @@ func TestKeysOfCommands(t *testing.T) {
 	}
 }
 
-// The user needs no access to COMMAND, and none to keys but Piton's.
-func TestAUserWithFewPrivileges(t *testing.T) {
+// The guard works without COMMAND and explains other missing privileges.
+func TestMissingPrivileges(t *testing.T) {
 	server := servertest.StartRedis(t)
 	user, password := server.FewRights(t)
 	server.Command(t, "ACL", "SETUSER", user, "-command", "+incr")
@@ -162,7 +160,7 @@ func TestAUserWithFewPrivileges(t *testing.T) {
 	if err == nil || !errors.As(err, &failed) || failed.At != 1 {
 		t.Errorf("got %v; want the second command refused when it is run", err)
 	}
-	// What the server refuses at the end of a step comes after the commands.
+	// HINCRBY runs in the epilogue, after the commands have been applied.
 	server.Command(t, "ACL", "SETUSER", user, "-hincrby")
 	if _, err = g.DoOnce(t.Context(), f, "2", cmd("INCR", g.Key("a", "n"))); !errors.Is(err, piton.ErrUnknown) || !strings.Contains(err.Error(), "HINCRBY") {
 		t.Errorf("got %v; want it unknown, and the privileges named", err)
@@ -171,13 +169,13 @@ func TestAUserWithFewPrivileges(t *testing.T) {
 	if err := g.Seal(t.Context(), fence("a", 2)); err == nil || !strings.Contains(err.Error(), "PERSIST and PEXPIRE on piton:*") {
 		t.Errorf("got %v; want the privileges named", err)
 	}
-	server.Command(t, "ACL", "LOG", "RESET") // what was refused on purpose
+	server.Command(t, "ACL", "LOG", "RESET") // these denials were expected
 }
 
-func TestWhatNoMarkCanKeepIsRefused(t *testing.T) {
-	g := on(t, "127.0.0.1:1") // nothing is sent
+func TestInvalidArgumentsAreNotSent(t *testing.T) {
+	g := openGoRedis(t, "127.0.0.1:1") // nothing is sent
 	ctx, good := t.Context(), fence("a", 1)
-	refuse := func(what string, err error) {
+	wantRejected := func(what string, err error) {
 		t.Helper()
 		if err == nil || errors.Is(err, piton.ErrUnknown) || strings.Contains(err.Error(), "dial") {
 			t.Errorf("%s: %v; want it refused before anything is sent", what, err)
@@ -194,36 +192,36 @@ func TestWhatNoMarkCanKeepIsRefused(t *testing.T) {
 	} {
 		_, err := g.Do(ctx, f)
 		_, outcomeErr := g.Outcome(ctx, f, "id")
-		refuse(fmt.Sprintf("seal of %#v", f), g.Seal(ctx, f))
-		refuse(fmt.Sprintf("write of %#v", f), err)
-		refuse(fmt.Sprintf("outcome of %#v", f), outcomeErr)
+		wantRejected(fmt.Sprintf("seal of %#v", f), g.Seal(ctx, f))
+		wantRejected(fmt.Sprintf("write of %#v", f), err)
+		wantRejected(fmt.Sprintf("outcome of %#v", f), outcomeErr)
 	}
 	for _, id := range []string{"", strings.Repeat("i", redisguard.MaxOperationBytes+1)} {
 		_, err := g.DoOnce(ctx, good, id)
-		refuse("an id", err)
+		wantRejected("an id", err)
 		_, err = g.Script("return 1").RunOnce(ctx, good, id, nil)
-		refuse("an id of a script", err)
+		wantRejected("an id of a script", err)
 		_, err = g.Outcome(ctx, good, id)
-		refuse("an outcome", err)
+		wantRejected("an outcome", err)
 	}
 	_, _, err := g.Mark(ctx, "")
-	refuse("mark", err)
+	wantRejected("mark", err)
 	ended, cancel := context.WithCancelCause(ctx)
 	cause := errors.New("the lease is lost")
 	cancel(cause)
 	_, err = g.Do(ended, good)
-	refuse("an ended context", err)
+	wantRejected("an ended context", err)
 	if !errors.Is(err, cause) {
 		t.Errorf("got %v; want the cause", err)
 	}
 	g.Retention = time.Second
-	refuse("a short retention", g.Seal(ctx, good))
+	wantRejected("a short retention", g.Seal(ctx, good))
 	_, err = redisguard.New(nil)
-	refuse("no client", err)
+	wantRejected("no client", err)
 	_, err = redisguard.NewRueidis(nil)
-	refuse("no client", err)
+	wantRejected("no client", err)
 	ring := redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": "127.0.0.1:1"}})
 	t.Cleanup(func() { must(t, ring.Close()) })
 	_, err = redisguard.New(ring)
-	refuse("a ring", err)
+	wantRejected("a ring", err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/servertest"
@@ -13,8 +14,11 @@ import (
 	"github.com/redis/rueidis"
 )
 
+// timeout bounds waits for events that must happen. It is reached only when a test fails.
+const timeout = time.Minute
+
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{}) // of dials in vain
+	redis.SetLogger(silent{}) // it logs every failed dial
 	os.Exit(servertest.Main(m))
 }
 
@@ -22,8 +26,7 @@ type silent struct{}
 
 func (silent) Printf(context.Context, string, ...any) {}
 
-// on is a guard on a server, by go-redis.
-func on(tb testing.TB, addr string) *redisguard.Guard {
+func openGoRedis(tb testing.TB, addr string) *redisguard.Guard {
 	tb.Helper()
 	client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
 	tb.Cleanup(func() { must(tb, client.Close()) })
@@ -32,8 +35,7 @@ func on(tb testing.TB, addr string) *redisguard.Guard {
 	return guard
 }
 
-// byRueidis is a guard on servers, by rueidis.
-func byRueidis(tb testing.TB, addrs ...string) *redisguard.Guard {
+func openRueidis(tb testing.TB, addrs ...string) *redisguard.Guard {
 	tb.Helper()
 	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs})
 	must(tb, err)
@@ -43,15 +45,15 @@ func byRueidis(tb testing.TB, addrs ...string) *redisguard.Guard {
 	return guard
 }
 
-// eachLibrary tests a server of the test's own by each client library.
+// eachLibrary runs test with each client library, on a new server.
 func eachLibrary(t *testing.T, test func(t *testing.T, g *redisguard.Guard, server *servertest.Redis)) {
 	t.Run("go-redis", func(t *testing.T) {
 		server := servertest.StartRedis(t)
-		test(t, on(t, server.Addr()), server)
+		test(t, openGoRedis(t, server.Addr()), server)
 	})
 	t.Run("rueidis", func(t *testing.T) {
 		server := servertest.StartRedis(t)
-		test(t, byRueidis(t, server.Addr()), server)
+		test(t, openRueidis(t, server.Addr()), server)
 	})
 }
 
@@ -66,7 +68,7 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// do carries commands out, which must succeed.
+// do runs commands that must succeed.
 func do(tb testing.TB, g *redisguard.Guard, f piton.Fence, cmds ...redisguard.Command) []any {
 	tb.Helper()
 	replies, err := g.Do(context.Background(), f, cmds...)

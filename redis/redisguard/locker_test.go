@@ -11,9 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Coordinator and guard share a server. A holder whose lease was broken writes late; and
-// when the coordinator has forgotten its tokens, the mark has them lifted.
-func TestLeasesOnTheSameServer(t *testing.T) {
+// The guard rejects a holder whose lease was broken, and raises tokens that fall behind the mark.
+func TestGuardAndCoordinatorShareServer(t *testing.T) {
 	server := servertest.StartRedis(t)
 	client := redis.NewClient(&redis.Options{Addr: server.Addr(), ContextTimeoutEnabled: true})
 	t.Cleanup(func() { must(t, client.Close()) })

@@ -20,10 +20,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// An operation is carried out once, and answered as the first time.
-func TestOperationsAreRemembered(t *testing.T) { eachLibrary(t, testOperationsAreRemembered) }
+func TestRepeatedOperationReturnsFirstResult(t *testing.T) {
+	eachLibrary(t, testRepeatedOperationReturnsFirstResult)
+}
 
-func testOperationsAreRemembered(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
+func testRepeatedOperationReturnsFirstResult(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
 	ctx, f, n, text := t.Context(), fence("a", 1), g.Key("a", "n"), g.Key("a", "text")
 	must(t, g.Seal(ctx, f))
 	script := g.Script("redis.call('INCR', KEYS[1]); if ARGV[1] == '' then return nil end; error('on purpose')")
@@ -54,15 +55,15 @@ func testOperationsAreRemembered(t *testing.T, g *redisguard.Guard, server *serv
 		replies = append(replies, do(t, g, f, cmd("GET", n))...)
 	}
 	if want := []any{"4", "4", "4"}; !reflect.DeepEqual(replies, want) {
-		t.Errorf("INCR was carried out %q times; want %q", replies, want)
+		t.Errorf("INCR was executed %q times; want %q", replies, want)
 	}
-	// What was refused without being carried out is not remembered.
+	// An operation that failed validation is not recorded.
 	if outcome, err := g.Outcome(ctx, f, "wrong"); outcome != redisguard.Undecided || err != nil {
 		t.Errorf("%v, %v", outcome, err)
 	}
 	_, err := g.DoOnce(ctx, f, "wrong", cmd("INCR", n))
 	must(t, err)
-	// The ids of a holder are its own.
+	// IDs are scoped to a fence.
 	next := fence("a", 2)
 	must(t, g.Seal(ctx, next))
 	_, err = g.DoOnce(ctx, next, "1", cmd("INCR", n))
@@ -80,9 +81,9 @@ func wantOutcome(tb testing.TB, g *redisguard.Guard, f piton.Fence, id string, w
 }
 
 func TestOutcomes(t *testing.T) {
-	g := on(t, servertest.SharedRedis(t).Addr())
+	g := openGoRedis(t, servertest.SharedRedis(t).Addr())
 	ctx, lock := t.Context(), "outcomes"
-	old, young, twin := fence(lock, 1), fence(lock, 2), piton.Fence{Lock: lock, Token: 1, Holder: "twin"}
+	old, newer, twin := fence(lock, 1), fence(lock, 2), piton.Fence{Lock: lock, Token: 1, Holder: "twin"}
 	once := func(f piton.Fence, id string) error {
 		_, err := g.DoOnce(ctx, f, id, cmd("INCR", g.Key(lock, "n")))
 		return err
@@ -92,31 +93,30 @@ func TestOutcomes(t *testing.T) {
 	wantOutcome(t, g, old, "1", redisguard.Committed)
 	wantOutcome(t, g, old, "2", redisguard.Undecided) // may be on its way
 	wantOutcome(t, g, twin, "1", redisguard.NotCommitted)
-	wantOutcome(t, g, young, "1", redisguard.Undecided)
-	must(t, g.Seal(ctx, young))
-	wantStale(t, once(old, "1"), old, young)
-	wantStale(t, once(old, "2"), old, young)
+	wantOutcome(t, g, newer, "1", redisguard.Undecided)
+	must(t, g.Seal(ctx, newer))
+	wantStale(t, once(old, "1"), old, newer)
+	wantStale(t, once(old, "2"), old, newer)
 	wantOutcome(t, g, old, "1", redisguard.Committed)
 	wantOutcome(t, g, old, "2", redisguard.NotCommitted)
 	for i := range redisguard.Remembered { // these push out what the old holder did
-		must(t, once(young, fmt.Sprint(i)))
+		must(t, once(newer, fmt.Sprint(i)))
 	}
 	wantOutcome(t, g, old, "1", redisguard.Undecided)
 	wantOutcome(t, g, old, "2", redisguard.Undecided)
-	wantOutcome(t, g, young, "0", redisguard.Committed)
+	wantOutcome(t, g, newer, "0", redisguard.Committed)
 	must(t, g.Seal(ctx, fence(lock, 3)))
-	wantOutcome(t, g, young, "0", redisguard.Committed)
-	wantOutcome(t, g, young, "never", redisguard.NotCommitted)
+	wantOutcome(t, g, newer, "0", redisguard.Committed)
+	wantOutcome(t, g, newer, "never", redisguard.NotCommitted)
 	if got := fmt.Sprint(redisguard.Undecided, redisguard.Committed, redisguard.NotCommitted); got != "undecided committed not committed" {
 		t.Error(got)
 	}
 }
 
-// With a mark that has expired, or was evicted, the server has forgotten what was carried out
-// under it, though the data is there.
+// The record of operations is lost with the mark, even though their data remains.
 func TestOutcomesWithoutTheMark(t *testing.T) {
 	server := servertest.SharedRedis(t)
-	g, lock := on(t, server.Addr()), "outcomes without the mark"
+	g, lock := openGoRedis(t, server.Addr()), "outcomes without the mark"
 	old := fence(lock, 1)
 	must(t, g.Seal(t.Context(), old))
 	_, err := g.DoOnce(t.Context(), old, "1", cmd("INCR", g.Key(lock, "n")))
@@ -130,10 +130,9 @@ func TestOutcomesWithoutTheMark(t *testing.T) {
 	wantOutcome(t, g, fence(lock, 2), "1", redisguard.NotCommitted)
 }
 
-// What is remembered of a lock does not grow.
-func TestTheMemoryOfOperationsIsBounded(t *testing.T) {
+func TestOperationRecordIsBounded(t *testing.T) {
 	server := servertest.SharedRedis(t)
-	g, lock := on(t, server.Addr()), "bounded"
+	g, lock := openGoRedis(t, server.Addr()), "bounded"
 	for token := range 5 {
 		f := fence(lock, piton.Token(token+1))
 		must(t, g.Seal(t.Context(), f))
@@ -141,7 +140,7 @@ func TestTheMemoryOfOperationsIsBounded(t *testing.T) {
 			_, err := g.DoOnce(t.Context(), f, fmt.Sprint(i), cmd("INCR", g.Key(lock, "n")))
 			must(t, err)
 		}
-		for i := range 100 { // of the last ones each is remembered, and none is carried out again
+		for i := range 100 { // the most recent ones must not run again
 			if i >= 100-redisguard.Remembered {
 				_, err := g.DoOnce(t.Context(), f, fmt.Sprint(i), cmd("INCR", g.Key(lock, "n")))
 				must(t, err)
@@ -156,7 +155,7 @@ func TestTheMemoryOfOperationsIsBounded(t *testing.T) {
 	}
 }
 
-// breakAt breaks the next request with an evalsha, in the direction, and counts them.
+// breakAt resets the connection in direction dir at the next script call, and counts the calls.
 func breakAt(proxy *faultproxy.Proxy, dir faultproxy.Direction, sent *atomic.Int64) {
 	var once sync.Once
 	proxy.OnData(func(d faultproxy.Direction, data []byte) {
@@ -167,11 +166,12 @@ func breakAt(proxy *faultproxy.Proxy, dir faultproxy.Direction, sent *atomic.Int
 	})
 }
 
-// A hundred connections are cut before the request, and a hundred before its answer.
-func TestAnOperationIsCutOff(t *testing.T) {
+// The connection is cut 100 times before the request arrives and 100 times before the response.
+func TestLongDoOnceSurvivesConnectionCuts(t *testing.T) {
+	t.Parallel()
 	for name, connect := range map[string]func(tb testing.TB, addr string) *redisguard.Guard{
-		"go-redis": on,
-		"rueidis":  func(tb testing.TB, addr string) *redisguard.Guard { return byRueidis(tb, addr) },
+		"go-redis": openGoRedis,
+		"rueidis":  func(tb testing.TB, addr string) *redisguard.Guard { return openRueidis(tb, addr) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := servertest.StartRedis(t)
@@ -179,14 +179,14 @@ func TestAnOperationIsCutOff(t *testing.T) {
 			g, f := connect(t, proxy.Addr()), fence("a", 1)
 			key := g.Key("a", "n")
 			must(t, g.Seal(t.Context(), f))
-			do(t, g, f) // the script is known from here on
+			do(t, g, f) // load the script
 			for _, dir := range []faultproxy.Direction{faultproxy.ToServer, faultproxy.ToClient} {
 				server.Command(t, "DEL", key)
 				for i := range 100 {
 					cutOff(t, g, proxy, dir, f, fmt.Sprint(dir, i), key, int64(i+1))
 				}
 				if got := server.Command(t, "GET", key); got != "100" {
-					t.Errorf("cut %v: INCR was carried out %v times; want 100", dir, got)
+					t.Errorf("cut %v: INCR was executed %v times; want 100", dir, got)
 				}
 			}
 		})
@@ -208,19 +208,19 @@ func cutOff(t *testing.T, g *redisguard.Guard, proxy *faultproxy.Proxy, dir faul
 	if !errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrStale) || sent.Load() != 1 {
 		t.Fatalf("cut %v: %v, sent %d times; want it unknown, and sent once", dir, err, sent.Load())
 	}
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		replies, err := once()
 		if err == nil && replies[0] != want {
 			t.Fatalf("INCR answers %v; want %d", replies[0], want)
 		}
 		return err == nil
-	}, "answer after a cut")
+	}, "a response after a cut")
 	wantOutcome(t, g, f, id, redisguard.Committed)
 }
 
-// Without an id nothing is sent twice either, whatever the client is told about retries.
-func TestNothingIsSentAgain(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
+func TestLongClusterClientDoesNotRetryWrites(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
 	proxies := map[string]*faultproxy.Proxy{}
 	for _, addr := range cluster.Addrs() {
 		proxies[addr] = faultproxy.Start(t, addr)
@@ -248,13 +248,13 @@ func TestNothingIsSentAgain(t *testing.T) {
 		if !errors.Is(err, piton.ErrUnknown) || sent.Load() != 1 {
 			t.Fatalf("%v, sent %d times; want it unknown, and sent once", err, sent.Load())
 		}
-		servertest.Eventually(t, 10*time.Second, func() bool {
+		servertest.Eventually(t, timeout, func() bool {
 			replies, err := g.Do(t.Context(), f, cmd("GET", key))
 			if err == nil && replies[0] != fmt.Sprint(i+1) {
 				t.Fatalf("n is %v; want %d", replies[0], i+1)
 			}
 			return err == nil
-		}, "answer after a cut")
+		}, "a response after a cut")
 	}
 	if err := g.Seal(t.Context(), piton.Fence{Lock: "a", Token: 1, Holder: "other"}); !strings.Contains(fmt.Sprint(err), "stale") {
 		t.Error(err)

@@ -92,32 +92,30 @@ func testScriptsThatFail(t *testing.T, g *redisguard.Guard, _ *servertest.Redis)
 	}
 }
 
-// Nothing of the script comes before the check.
-func TestAScriptOfAStaleHolderIsNotRun(t *testing.T) {
-	g := on(t, servertest.SharedRedis(t).Addr())
-	old, young := fence("script of a stale holder", 1), fence("script of a stale holder", 2)
+func TestStaleScriptDoesNotRun(t *testing.T) {
+	g := openGoRedis(t, servertest.SharedRedis(t).Addr())
+	old, newer := fence("script of a stale holder", 1), fence("script of a stale holder", 2)
 	key := g.Key(old.Lock, "x")
 	for _, source := range []string{
 		"return redis.call('SET', KEYS[1], 'wrong')",
-		"end do return redis.call('SET', KEYS[1], 'wrong')", // ends the function that it is put into
+		"end do return redis.call('SET', KEYS[1], 'wrong')", // escapes the wrapping function
 	} {
 		script := g.Script(source)
-		_, err := script.Run(t.Context(), young, []string{key})
+		_, err := script.Run(t.Context(), newer, []string{key})
 		wantNotSealed(t, err)
-		must(t, g.Seal(t.Context(), old), g.Seal(t.Context(), young))
+		must(t, g.Seal(t.Context(), old), g.Seal(t.Context(), newer))
 		_, err = script.Run(t.Context(), old, []string{key})
-		wantStale(t, err, old, young)
-		if got := do(t, g, young, cmd("EXISTS", key))[0]; got != int64(0) {
+		wantStale(t, err, old, newer)
+		if got := do(t, g, newer, cmd("EXISTS", key))[0]; got != int64(0) {
 			t.Errorf("%s: the script of a stale holder has written", source)
 		}
-		old.Token, young.Token = old.Token+2, young.Token+2
+		old.Token, newer.Token = old.Token+2, newer.Token+2
 	}
 }
 
-// A server that has lost the scripts is told them again.
-func TestScriptsAreForgotten(t *testing.T) { eachLibrary(t, testScriptsAreForgotten) }
+func TestScriptsAreReloaded(t *testing.T) { eachLibrary(t, testScriptsAreReloaded) }
 
-func testScriptsAreForgotten(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
+func testScriptsAreReloaded(t *testing.T, g *redisguard.Guard, server *servertest.Redis) {
 	f, key := fence("a", 1), g.Key("a", "n")
 	for i := range int64(3) {
 		server.Command(t, "SCRIPT", "FLUSH")

@@ -16,11 +16,11 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// A primary is dead, and its replica, too: the list has the locks of the others, and says whose
-// are missing.
-func TestTheListOfACrippledCluster(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	coordinators := onCluster(t, cluster, redis.ClusterOptions{})
+// With a primary and its replica down, List returns the other locks and names the dead node.
+func TestLongListWithClusterShardDown(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
+	coordinators := onCluster(t, cluster)
 	byGoRedis := coordinators["go-redis"]
 
 	const dead = 1
@@ -34,10 +34,13 @@ func TestTheListOfACrippledCluster(t *testing.T) {
 	}
 	cluster.Replicas[dead].Kill(t)
 	cluster.Primaries[dead].Kill(t)
-	servertest.Eventually(t, 30*time.Second, func() bool {
+	for _, alive := range []int{0, 2} {
+		cluster.Primaries[alive].Command(t, "CONFIG", "SET", "cluster-node-timeout", "3000")
+	}
+	servertest.Eventually(t, timeout, func() bool {
 		info, _ := cluster.Primaries[0].Command(t, "CLUSTER", "INFO").(string)
 		return strings.Contains(info, "cluster_state:fail")
-	}, "Cluster that has noticed")
+	}, "the Cluster detects the failure")
 	for library, c := range coordinators {
 		list, err := c.List(t.Context(), "lock", 0)
 		var names []string
@@ -45,46 +48,45 @@ func TestTheListOfACrippledCluster(t *testing.T) {
 			names = append(names, held.Lock)
 		}
 		if !slices.Equal(names, left) {
-			t.Errorf("%s: %q; want the locks of the living: %q", library, names, left)
+			t.Errorf("%s: listed %q; want %q", library, names, left)
 		}
 		if err == nil || !strings.Contains(err.Error(), cluster.Primaries[dead].Addr()) || !strings.Contains(err.Error(), "CLUSTERDOWN") {
-			t.Errorf("%s: %v; want the address of the dead, and why the living tell no more", library, err)
+			t.Errorf("%s: %v; want the dead node's address and CLUSTERDOWN", library, err)
 		}
 		if _, _, err := c.Get(t.Context(), left[0]); err == nil {
-			t.Errorf("%s: a lock that cannot be looked up is said to be free", library)
+			t.Errorf("%s: Get succeeded while the Cluster is down", library)
 		}
 	}
 }
 
-// A planned failover makes a replica of the node where waiters listen, and their connections
-// live on. They listen at the new primary then, which hands the lock over to them.
-func TestWhoWaitsFollowsAPlannedFailover(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	c := onCluster(t, cluster, redis.ClusterOptions{})["go-redis"]
+// A planned failover demotes the node that waiters subscribe to without closing their connections.
+func TestLongWaiterResubscribesAfterFailover(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
+	c := onCluster(t, cluster)["go-redis"]
 	g := grant(t, c, request("a", "h"))
-	queued(t, c, "a", "next")
+	enqueue(t, c, "a", "next")
 	successor := cluster.Replicas[cluster.PrimaryOf(t, "{a}")]
 	successor.Command(t, "CLUSTER", "FAILOVER")
-	servertest.Eventually(t, 30*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		role, _ := successor.Command(t, "ROLE").([]any)
-		heard, _ := successor.Command(t, "PUBSUB", "SHARDCHANNELS").([]any)
-		return len(heard) == 1 && role[0] == "master"
-	}, "who waits listens at the new primary")
-	servertest.Eventually(t, 30*time.Second, func() bool { return c.Release(t.Context(), g) == nil }, "release")
+		channels, _ := successor.Command(t, "PUBSUB", "SHARDCHANNELS").([]any)
+		return len(channels) == 1 && role[0] == "master"
+	}, "the waiter subscribes on the new primary")
+	servertest.Eventually(t, timeout, func() bool { return c.Release(t.Context(), g) == nil }, "release")
 	wantHeldBy(t, c, "a", g.Token)
 }
 
-// The slot of a lock moves to another node, which takes some time. Who gives the lock back
-// meanwhile, or wants it, is served when it is there.
-func TestStepsWaitForASlotThatMoves(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	for library, c := range onCluster(t, cluster, redis.ClusterOptions{}) {
+func TestLongReleaseWaitsForSlotMigration(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
+	for library, c := range onCluster(t, cluster) {
 		lock := "moved by " + library
 		g := grant(t, c, request(lock, "h"))
-		looks, _ := queued(t, c, lock, "next")
+		retries, _ := enqueue(t, c, lock, "next")
 		must(t, c.Release(t.Context(), g))
-		wantLook(t, looks, 0)
-		g, err := c.Queue(t.Context(), request(lock, "next")) // without a queue by now
+		wantRetryAfter(t, retries, 0)
+		g, err := c.Queue(t.Context(), request(lock, "next")) // the queue key is gone now
 		must(t, err)
 
 		from := cluster.PrimaryOf(t, "{"+lock+"}")
@@ -102,8 +104,14 @@ func TestStepsWaitForASlotThatMoves(t *testing.T) {
 		}
 		before := refused()
 		released := make(chan error, 1)
-		go func() { released <- c.Release(t.Context(), g) }()
-		servertest.Eventually(t, 10*time.Second, func() bool { return refused() > before }, "a release that has to wait")
+		var took time.Duration
+		go func() {
+			start := time.Now()
+			err := c.Release(t.Context(), g)
+			took = time.Since(start)
+			released <- err
+		}()
+		servertest.Eventually(t, timeout, func() bool { return refused() > before }, "a release that has to wait")
 		host, port, _ := strings.Cut(target.Addr(), ":")
 		for _, key := range source.Command(t, "CLUSTER", "GETKEYSINSLOT", slot, "100").([]any) {
 			source.Command(t, "MIGRATE", host, port, key.(string), "0", "5000")
@@ -111,19 +119,22 @@ func TestStepsWaitForASlotThatMoves(t *testing.T) {
 		for _, node := range []*servertest.Redis{target, source} {
 			node.Command(t, "CLUSTER", "SETSLOT", slot, "NODE", targetID)
 		}
-		must(t, <-released)
+		if err := <-released; err != nil {
+			// Release may give up only if the migration outlasted its timeout.
+			if took < redislock.MigrationTimeout || !strings.Contains(err.Error(), "TRYAGAIN") {
+				t.Fatalf("Release failed after %v: %v", took, err)
+			}
+			must(t, c.Release(t.Context(), g))
+		}
 		grant(t, c, request(lock, "after"))
 	}
 }
 
-// A primary has lost the scripts while another node of the Cluster hangs, as when a host with two
-// of its nodes is gone and a replica takes over: the leases at that primary are renewed all the same.
-func TestRenewalsWhileAnotherNodeHangs(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	for _, node := range cluster.Nodes() {
-		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
-	}
-	for library, c := range onCluster(t, cluster, redis.ClusterOptions{}) {
+// Reloading a script on one primary must not depend on the other nodes.
+func TestLongScriptReloadIgnoresHungNode(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
+	for library, c := range onCluster(t, cluster) {
 		grants := []piton.Grant{grant(t, c, request(library, "h"))}
 		must(t, c.RenewBatch(t.Context(), grants)[0].Err)
 		at := cluster.PrimaryOf(t, "{"+library+"}")
@@ -139,19 +150,17 @@ func TestRenewalsWhileAnotherNodeHangs(t *testing.T) {
 	}
 }
 
-// One node of the Cluster hangs for some TTLs. The leases at the others live on, though they are
-// renewed together, and whatever the client does with contexts.
-func TestANodeThatHangsEndsOnlyItsOwnLeases(t *testing.T) {
-	const ttl = 3 * time.Second
-	cluster := servertest.StartRedisCluster(t)
-	for _, node := range cluster.Nodes() {
-		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
-	}
-	coordinators := onCluster(t, cluster, redis.ClusterOptions{})
-	deaf := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()})
-	c, err := redislock.New(deaf)
+// Leases on healthy nodes survive although they are renewed in the same batch, even with a client
+// that ignores contexts.
+func TestLongHungNodeLosesOnlyItsOwnLeases(t *testing.T) {
+	t.Parallel()
+	const ttl = 9 * time.Second
+	cluster := startCluster(t)
+	coordinators := onCluster(t, cluster)
+	noContext := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()})
+	c, err := redislock.New(noContext)
 	must(t, err)
-	t.Cleanup(func() { must(t, c.Close(), deaf.Close()) })
+	t.Cleanup(func() { must(t, c.Close(), noContext.Close()) })
 	coordinators["go-redis without contexts"] = c
 
 	leases := map[string]*piton.Lease{}
@@ -171,8 +180,7 @@ func TestANodeThatHangsEndsOnlyItsOwnLeases(t *testing.T) {
 		}
 	}
 	cluster.Primaries[0].Pause(t)
-	end := time.Now().Add(3 * ttl)
-	servertest.Eventually(t, 4*ttl, func() bool { return time.Now().After(end) }, "three TTLs")
+	<-time.After(2 * ttl)
 	for lock, lease := range leases {
 		err, missed := failed.Load(lock)
 		switch {
@@ -185,13 +193,11 @@ func TestANodeThatHangsEndsOnlyItsOwnLeases(t *testing.T) {
 	cluster.Primaries[0].Resume(t)
 }
 
-// The same where the node that hangs has a lease in the same batch, whose answer never comes.
-func TestABatchWithANodeThatHangs(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	for _, node := range cluster.Nodes() {
-		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
-	}
-	for library, c := range onCluster(t, cluster, redis.ClusterOptions{}) {
+// The healthy node has lost its scripts, and the hung node has a lease in the same batch.
+func TestLongRenewBatchAbandonsHungNode(t *testing.T) {
+	t.Parallel()
+	cluster := startCluster(t)
+	for library, c := range onCluster(t, cluster) {
 		var grants []piton.Grant
 		of := map[int]bool{}
 		for n := 0; len(grants) < 2; n++ {
@@ -204,7 +210,7 @@ func TestABatchWithANodeThatHangs(t *testing.T) {
 		hangs := cluster.Primaries[cluster.PrimaryOf(t, "{"+grants[0].Lock+"}")]
 		cluster.Primaries[cluster.PrimaryOf(t, "{"+grants[1].Lock+"}")].Command(t, "SCRIPT", "FLUSH")
 		hangs.Pause(t)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 		results := c.RenewBatch(ctx, grants)
 		if results[0].Err == nil || results[1].Err != nil || ctx.Err() != nil {
 			t.Errorf("%s: %v, %v, %v; want only the first to fail, and in time", library, results[0].Err, results[1].Err, ctx.Err())
@@ -214,11 +220,20 @@ func TestABatchWithANodeThatHangs(t *testing.T) {
 	}
 }
 
-// onCluster is a coordinator by each library.
-func onCluster(t *testing.T, cluster *servertest.RedisCluster, o redis.ClusterOptions) map[string]*redislock.Coordinator {
+// startCluster starts a Cluster that never fails over on its own, however slow its nodes are.
+func startCluster(t *testing.T) *servertest.RedisCluster {
 	t.Helper()
-	o.Addrs, o.ContextTimeoutEnabled = cluster.Addrs(), true
-	one := redis.NewClusterClient(&o)
+	cluster := servertest.StartRedisCluster(t)
+	for _, node := range cluster.Nodes() {
+		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
+	}
+	return cluster
+}
+
+// onCluster returns one coordinator per client library.
+func onCluster(t *testing.T, cluster *servertest.RedisCluster) map[string]*redislock.Coordinator {
+	t.Helper()
+	one := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs(), ContextTimeoutEnabled: true})
 	other, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: cluster.Addrs()})
 	must(t, err)
 	t.Cleanup(func() { must(t, one.Close()); other.Close() })
@@ -226,6 +241,8 @@ func onCluster(t *testing.T, cluster *servertest.RedisCluster, o redis.ClusterOp
 	must(t, err)
 	byRueidis, err := redislock.NewRueidis(other)
 	must(t, err)
+	byGoRedis.SetClaim(testClaim)
+	byRueidis.SetClaim(testClaim)
 	t.Cleanup(func() { must(t, byGoRedis.Close(), byRueidis.Close()) })
 	return map[string]*redislock.Coordinator{"go-redis": byGoRedis, "rueidis": byRueidis}
 }

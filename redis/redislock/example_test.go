@@ -27,7 +27,7 @@ func Example() {
 	for _, w := range warnings {
 		log.Print(w)
 	}
-	locker, err := piton.New(coordinator) // piton.WithGuards(...): what Redis forgets, the storage knows
+	locker, err := piton.New(coordinator) // add piton.WithGuards to fence your storage
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -15,38 +15,39 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// losing runs a step whose answer is lost, which says nothing about its outcome.
-func losing(tb testing.TB, c *redislock.Coordinator, proxy *faultproxy.Proxy, step func(ctx context.Context) error) {
+// loseResponse runs op, drops the server's response, and checks that the outcome is unknown.
+func loseResponse(tb testing.TB, c *redislock.Coordinator, proxy *faultproxy.Proxy, op func(ctx context.Context) error) {
 	tb.Helper()
-	// A connection is open and the scripts are loaded, so it is the step's answer that is lost.
+	// Connect and load the scripts first, so that the dropped response is that of op.
 	g, err := c.Renew(tb.Context(), grant(tb, c, request("warm", "h")))
 	must(tb, err, c.Release(tb.Context(), g))
-	proxy.Set(faultproxy.ToClient, faultproxy.Drop)
-	ctx, cancel := context.WithTimeout(tb.Context(), 200*time.Millisecond)
-	defer cancel()
-	if err := step(ctx); err == nil || errors.Is(err, piton.ErrHeld) || errors.Is(err, piton.ErrLost) {
-		tb.Errorf("without an answer: %v; want unknown", err)
+	proxy.OnData(func(dir faultproxy.Direction, data []byte) {
+		if dir == faultproxy.ToClient && bytes.HasPrefix(data, []byte("*")) { // a script's reply
+			proxy.Set(faultproxy.ToClient, faultproxy.Reset)
+		}
+	})
+	if err := op(tb.Context()); err == nil || errors.Is(err, piton.ErrHeld) || errors.Is(err, piton.ErrLost) {
+		tb.Errorf("without a response: %v; want an unknown outcome", err)
 	}
-	proxy.ResetAll() // bytes are never missing in the middle of a TCP connection that goes on
+	proxy.OnData(nil)
 	proxy.Heal()
-	servertest.Eventually(tb, 5*time.Second, func() bool {
+	servertest.Eventually(tb, timeout, func() bool {
 		_, _, err := c.Get(tb.Context(), "warm")
 		return err == nil
 	}, "connection")
 }
 
-// A step that was carried out without its answer is done again without harm.
-func TestLostAnswers(t *testing.T) { eachLibrary(t, testLostAnswers) }
+func TestRetryAfterLostResponse(t *testing.T) { eachLibrary(t, testRetryAfterLostResponse) }
 
-func testLostAnswers(t *testing.T, by library) {
-	direct, _, server := by.fresh(t)
-	c, proxy := by.behind(t, server.Addr(), -1)
-	losing(t, c, proxy, func(ctx context.Context) error {
+func testRetryAfterLostResponse(t *testing.T, lib library) {
+	direct, _, server := lib.fresh(t)
+	c, proxy := lib.proxied(t, server.Addr(), -1)
+	loseResponse(t, c, proxy, func(ctx context.Context) error {
 		_, err := c.Acquire(ctx, request("a", "h"))
 		return err
 	})
 	var held piton.Held
-	servertest.Eventually(t, 5*time.Second, func() (ok bool) {
+	servertest.Eventually(t, timeout, func() (ok bool) {
 		held, ok, _ = direct.Get(t.Context(), "a")
 		return ok
 	}, "request at the server")
@@ -54,20 +55,20 @@ func testLostAnswers(t *testing.T, by library) {
 	if g.Token != held.Token {
 		t.Errorf("the second time token %d; want %d again", g.Token, held.Token)
 	}
-	losing(t, c, proxy, func(ctx context.Context) error {
+	loseResponse(t, c, proxy, func(ctx context.Context) error {
 		_, err := c.Renew(ctx, g)
 		return err
 	})
 	if again, err := c.Renew(t.Context(), g); err != nil || again != g {
 		t.Errorf("the second renewal: %v, %v", again, err)
 	}
-	losing(t, c, proxy, func(ctx context.Context) error { return c.Release(ctx, g) })
-	servertest.Eventually(t, 5*time.Second, func() bool {
+	loseResponse(t, c, proxy, func(ctx context.Context) error { return c.Release(ctx, g) })
+	servertest.Eventually(t, timeout, func() bool {
 		_, ok, err := direct.Get(t.Context(), "a")
 		return !ok && err == nil
 	}, "release at the server")
 	must(t, c.Release(t.Context(), g))
-	losing(t, c, proxy, func(ctx context.Context) error {
+	loseResponse(t, c, proxy, func(ctx context.Context) error {
 		_, err := c.Acquire(ctx, request("a", "given up"))
 		return err
 	})
@@ -75,12 +76,11 @@ func testLostAnswers(t *testing.T, by library) {
 	grant(t, direct, request("a", "next"))
 }
 
-// A request is sent once, whatever go-redis is told, and a release whose answer was
-// lost is known to be one.
-func TestGoRedisDoesNotSendAStepAgain(t *testing.T) {
+// MaxRetries must not apply, or a second reply would hide that the release took effect.
+func TestGoRedisDoesNotRetryScripts(t *testing.T) {
 	direct, _, server := goRedis.fresh(t)
-	c, proxy := goRedis.behind(t, server.Addr(), 3)
-	must(t, c.Release(t.Context(), grant(t, c, request("warm", "h")))) // as in losing
+	c, proxy := goRedis.proxied(t, server.Addr(), 3)
+	must(t, c.Release(t.Context(), grant(t, c, request("warm", "h")))) // connect and load the scripts
 	g := grant(t, c, request("a", "h"))
 	sent := 0
 	proxy.OnData(func(dir faultproxy.Direction, data []byte) {
@@ -96,43 +96,37 @@ func TestGoRedisDoesNotSendAStepAgain(t *testing.T) {
 	proxy.OnData(nil)
 	proxy.Heal()
 	if _, held, err := direct.Get(t.Context(), "a"); err != nil || held || sent != 1 {
-		t.Errorf("held %v, %v, sent %d times; want it carried out, once", held, err, sent)
+		t.Errorf("held %v, %v, sent %d times; want it executed, once", held, err, sent)
 	}
 }
 
-// The next holder has the lock already when the release is repeated.
-func TestAReleaseWithoutAnswerIsNoLoss(t *testing.T) {
-	eachLibrary(t, testAReleaseWithoutAnswerIsNoLoss)
+// The retried release finds the next holder, which must not be reported as a lost lease.
+func TestLostReleaseResponseIsNotLeaseLoss(t *testing.T) {
+	eachLibrary(t, testLostReleaseResponseIsNotLeaseLoss)
 }
 
-func testAReleaseWithoutAnswerIsNoLoss(t *testing.T, by library) {
-	direct, _, server := by.fresh(t)
-	c, proxy := by.behind(t, server.Addr(), 3)
+func testLostReleaseResponseIsNotLeaseLoss(t *testing.T, lib library) {
+	direct, _, server := lib.fresh(t)
+	c, proxy := lib.proxied(t, server.Addr(), 3)
 	holder, waiter := locker(t, c), locker(t, direct)
 	must(t, holder.Do(t.Context(), "warm", func(context.Context, *piton.Lease) error { return nil }))
 	got := make(chan error, 1)
 	err := holder.Do(t.Context(), "a", func(context.Context, *piton.Lease) error {
-		waiting := make(chan struct{})
 		go func() {
 			got <- waiter.Do(context.Background(), "a", func(context.Context, *piton.Lease) error {
 				proxy.Heal()
 				return nil
 			})
 		}()
-		go func() {
-			servertest.Eventually(t, 10*time.Second, func() bool { return server.Command(t, "EXISTS", "piton:{a}:queue") == int64(1) }, "waiter")
-			close(waiting)
-		}()
-		<-waiting
+		servertest.Eventually(t, timeout, func() bool { return server.Command(t, "EXISTS", "piton:{a}:queue") == int64(1) }, "a queued waiter")
 		proxy.Set(faultproxy.ToClient, faultproxy.Reset)
 		return nil
 	})
 	must(t, err, <-got)
 }
 
-// A token that a floor lifted above the clock stays counted, or the clock would give a
-// lower one; so does that of a lease that is longer than a counter's idle time.
-func TestCountersOutliveWhatIsBelowThem(t *testing.T) {
+// The counter must survive until the clock passes the token, and for as long as the lease.
+func TestCounterOutlivesTokenAndLease(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	r := request("a", "h")
 	r.Floor = piton.Token(time.Now().Add(30 * 24 * time.Hour).UnixMilli())
@@ -156,7 +150,6 @@ func TestCountersOutliveWhatIsBelowThem(t *testing.T) {
 	}
 }
 
-// After the server has forgotten everything a lease is lost, and stays it.
 func TestFlushWhileHeld(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	old := grant(t, c, request("a", "h1"))
@@ -166,7 +159,7 @@ func TestFlushWhileHeld(t *testing.T) {
 	wantLost(t, c.RenewBatch(t.Context(), []piton.Grant{old})[0].Err, piton.ReasonExpired, 0)
 	must(t, c.Release(t.Context(), old))
 	if n := client.DBSize(t.Context()).Val(); n != 0 {
-		t.Errorf("%d keys were made by steps of a lease that is lost", n)
+		t.Errorf("requests for a lost lease created %d keys", n)
 	}
 	r := request("a", "h2")
 	r.Floor = old.Token + 5_000_000 // what a sealed storage has seen
@@ -179,7 +172,6 @@ func TestFlushWhileHeld(t *testing.T) {
 	wantLost(t, c.Release(t.Context(), old), piton.ReasonTaken, next.Token)
 }
 
-// Whatever a step leaves expires by itself.
 func TestEveryKeyExpires(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	check := func(step string, want int) {
@@ -189,7 +181,7 @@ func TestEveryKeyExpires(t *testing.T) {
 			t.Errorf("after %s: keys %q; want %d", step, keys, want)
 		}
 		for _, key := range keys {
-			// A token that was lifted is a little ahead of the clock, and so is its counter's end.
+			// A raised token is slightly ahead of the clock, which extends its counter's TTL.
 			if left := client.PTTL(t.Context(), key).Val(); left <= 0 || left > redislock.Idle+time.Second {
 				t.Errorf("after %s: %s expires in %v", step, key, left)
 			}
@@ -200,7 +192,7 @@ func TestEveryKeyExpires(t *testing.T) {
 	r := request("a", "h")
 	r.Floor = g.Token + 1
 	g = grant(t, c, r)
-	check("a lifted token", 2)
+	check("a raised token", 2)
 	g, err := c.Renew(t.Context(), g)
 	must(t, err)
 	check("renew", 2)
@@ -209,15 +201,15 @@ func TestEveryKeyExpires(t *testing.T) {
 	must(t, client.PExpire(t.Context(), "piton:{a}:token", time.Minute).Err())
 	g = grant(t, c, request("a", "h2"))
 	if left := client.PTTL(t.Context(), "piton:{a}:token").Val(); left <= time.Minute {
-		t.Errorf("the counter expires in %v; want its time started anew by the grant", left)
+		t.Errorf("the counter expires in %v; want the TTL reset by the grant", left)
 	}
 	_, err = c.Break(t.Context(), "a", g.Token)
 	must(t, err)
 	check("break", 1)
 }
 
-// A grant never says more time than the server keeps.
-func TestTimesAreRoundedDown(t *testing.T) {
+// A grant must never promise more time than the server keeps it.
+func TestTTLIsRoundedDown(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	r := request("a", "h")
 	r.TTL = 10*time.Second + 999*time.Microsecond
@@ -226,23 +218,24 @@ func TestTimesAreRoundedDown(t *testing.T) {
 		t.Errorf("granted %v; want 10s", g.TTL)
 	}
 	g.TTL = 20*time.Second + 999*time.Microsecond
+	sent := time.Now()
 	renewed, err := c.Renew(t.Context(), g)
 	if err != nil || renewed.TTL != 20*time.Second {
 		t.Errorf("renewed for %v, %v; want 20s", renewed.TTL, err)
 	}
-	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left > 20*time.Second || left < 15*time.Second {
+	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left > 20*time.Second || left < 19*time.Second-time.Since(sent) {
 		t.Errorf("the server keeps it for %v", left)
 	}
 }
 
-// A connection on which nothing comes any more is noticed, though nobody says so.
-func TestASilentSubscriptionIsMadeAnew(t *testing.T) {
-	eachLibrary(t, func(t *testing.T, by library) {
+func TestLongUnresponsiveSubscriptionReconnects(t *testing.T) {
+	t.Parallel()
+	eachLibrary(t, func(t *testing.T, lib library) {
 		t.Parallel()
 		server := servertest.StartRedis(t)
-		c, proxy := by.behind(t, server.Addr(), -1)
+		c, proxy := lib.proxied(t, server.Addr(), -1)
 		grant(t, c, request("a", "h"))
-		looks, _ := queued(t, c, "a", "next")
+		retries, _ := enqueue(t, c, "a", "next")
 		again := make(chan struct{}, 1000)
 		proxy.OnData(func(dir faultproxy.Direction, data []byte) {
 			if dir == faultproxy.ToServer && bytes.Contains(bytes.ToLower(data), []byte("hello")) {
@@ -252,29 +245,28 @@ func TestASilentSubscriptionIsMadeAnew(t *testing.T) {
 		proxy.Set(faultproxy.ToClient, faultproxy.Drop)
 		select {
 		case <-again:
-		case <-time.After(30 * time.Second):
+		case <-time.After(timeout):
 			t.Fatal("no new connection")
 		}
 		proxy.Heal()
 		select {
-		case after := <-looks:
+		case after := <-retries:
 			if after != 0 {
-				t.Errorf("told to look after %v; want at once", after)
+				t.Errorf("asked to retry after %v; want at once", after)
 			}
-		case <-time.After(30 * time.Second):
-			t.Error("nobody is told to look")
+		case <-time.After(timeout):
+			t.Error("no notification")
 		}
 	})
 }
 
-// Close ends a Turns that still waits for the server, whatever its context.
 func TestCloseEndsAPendingSubscription(t *testing.T) {
 	eachLibrary(t, testCloseEndsAPendingSubscription)
 }
 
-func testCloseEndsAPendingSubscription(t *testing.T, by library) {
+func testCloseEndsAPendingSubscription(t *testing.T, lib library) {
 	server := servertest.StartRedis(t)
-	c, proxy := by.behind(t, server.Addr(), -1)
+	c, proxy := lib.proxied(t, server.Addr(), -1)
 	server.Pause(t)
 	result := make(chan error, 1)
 	started := make(chan struct{}, 100)
@@ -291,26 +283,25 @@ func testCloseEndsAPendingSubscription(t *testing.T, by library) {
 		if !errors.Is(err, piton.ErrClosed) {
 			t.Errorf("got %v; want %v", err, piton.ErrClosed)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(timeout):
 		t.Error("Turns still waits")
 	}
 	server.Resume(t)
 	must(t, <-closed)
 }
 
-// A user that may write and not PEXPIRE leaves a lock that has no end. It gets one from the
-// next who wants it, and what it says is what to grant.
-func TestALockWithoutAnEndGetsOne(t *testing.T) { eachLibrary(t, testALockWithoutAnEndGetsOne) }
+// A user who may not run PEXPIRE leaves a lock without a TTL. The next contender sets one.
+func TestLockWithoutTTLGetsOne(t *testing.T) { eachLibrary(t, testLockWithoutTTLGetsOne) }
 
-func testALockWithoutAnEndGetsOne(t *testing.T, by library) {
-	c, client, server := by.fresh(t)
-	server.Command(t, "ACL", "SETUSER", "poor", "on", ">x", "~piton:*", "&piton:*", "+@all", "-pexpire")
-	poor := by(t, &redis.Options{Addr: server.Addr(), Username: "poor", Password: "x"})
-	if _, err := poor.Acquire(t.Context(), request("a", "h")); err == nil || !strings.Contains(err.Error(), "ACL SETUSER of docs/operating.md") {
-		t.Errorf("without PEXPIRE: %v; want the line named that grants it", err)
+func testLockWithoutTTLGetsOne(t *testing.T, lib library) {
+	c, client, server := lib.fresh(t)
+	server.Command(t, "ACL", "SETUSER", "noexpire", "on", ">x", "~piton:*", "&piton:*", "+@all", "-pexpire")
+	noExpire := lib(t, &redis.Options{Addr: server.Addr(), Username: "noexpire", Password: "x"})
+	if _, err := noExpire.Acquire(t.Context(), request("a", "h")); err == nil || !strings.Contains(err.Error(), "ACL rule in docs/backends/redis.md") {
+		t.Errorf("without PEXPIRE: %v; want a pointer to the ACL rule", err)
 	}
 	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left != -1 {
-		t.Fatalf("%v left; want a lock without an end", left)
+		t.Fatalf("%v left; want a lock without a TTL", left)
 	}
 	if h, held, err := c.Get(t.Context(), "a"); err != nil || !held || h.Remaining != 0 {
 		t.Errorf("it is shown as %+v, %v, %v; want it held, for a time that is unknown", h, held, err)
@@ -321,6 +312,6 @@ func testALockWithoutAnEndGetsOne(t *testing.T, by library) {
 		t.Errorf("the next: %v; want it held for the next one's own TTL", err)
 	}
 	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left <= 0 || left > r.TTL {
-		t.Errorf("%v left; want an end", left)
+		t.Errorf("%v left; want a TTL", left)
 	}
 }

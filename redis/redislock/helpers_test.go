@@ -17,8 +17,15 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// library makes a coordinator on a server through one client library, and closes it
-// with the test.
+const (
+	// timeout bounds waits for events that must happen. It is reached only when a test fails.
+	timeout = time.Minute
+
+	// testClaim replaces redislock.Claim, so that a reservation outlasts a slow test.
+	testClaim = 30 * time.Second
+)
+
+// library opens a coordinator with one client library and closes it when the test ends.
 type library func(tb testing.TB, o *redis.Options) *redislock.Coordinator
 
 var goRedis library = func(tb testing.TB, o *redis.Options) *redislock.Coordinator {
@@ -27,6 +34,7 @@ var goRedis library = func(tb testing.TB, o *redis.Options) *redislock.Coordinat
 	client := redis.NewClient(o)
 	c, err := redislock.New(client)
 	must(tb, err)
+	c.SetClaim(testClaim)
 	tb.Cleanup(func() { must(tb, c.Close(), client.Close()) })
 	return c
 }
@@ -37,6 +45,7 @@ var byRueidis library = func(tb testing.TB, o *redis.Options) *redislock.Coordin
 	must(tb, err)
 	c, err := redislock.NewRueidis(client)
 	must(tb, err)
+	c.SetClaim(testClaim)
 	tb.Cleanup(func() {
 		must(tb, c.Close())
 		client.Close()
@@ -44,32 +53,32 @@ var byRueidis library = func(tb testing.TB, o *redis.Options) *redislock.Coordin
 	return c
 }
 
-func eachLibrary(t *testing.T, test func(t *testing.T, by library)) {
+func eachLibrary(t *testing.T, test func(t *testing.T, lib library)) {
 	t.Run("go-redis", func(t *testing.T) { test(t, goRedis) })
 	t.Run("rueidis", func(t *testing.T) { test(t, byRueidis) })
 }
 
-// open is a coordinator with a client for looking at the server.
-func (by library) open(tb testing.TB, addr string) (*redislock.Coordinator, *redis.Client) {
+// open returns a coordinator and an admin client for the server at addr.
+func (lib library) open(tb testing.TB, addr string) (*redislock.Coordinator, *redis.Client) {
 	tb.Helper()
 	admin := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
 	tb.Cleanup(func() { must(tb, admin.Close()) })
-	return by(tb, &redis.Options{Addr: addr}), admin
+	return lib(tb, &redis.Options{Addr: addr}), admin
 }
 
-// fresh is a coordinator on a server of the test's own.
-func (by library) fresh(tb testing.TB) (*redislock.Coordinator, *redis.Client, *servertest.Redis) {
+// fresh is like open on a new server.
+func (lib library) fresh(tb testing.TB) (*redislock.Coordinator, *redis.Client, *servertest.Redis) {
 	tb.Helper()
 	server := servertest.StartRedis(tb)
-	c, admin := by.open(tb, server.Addr())
+	c, admin := lib.open(tb, server.Addr())
 	return c, admin, server
 }
 
-// behind is a coordinator whose connections go through a proxy.
-func (by library) behind(tb testing.TB, addr string, retries int) (*redislock.Coordinator, *faultproxy.Proxy) {
+// proxied returns a coordinator that connects through a fault proxy.
+func (lib library) proxied(tb testing.TB, addr string, retries int) (*redislock.Coordinator, *faultproxy.Proxy) {
 	tb.Helper()
 	proxy := faultproxy.Start(tb, addr)
-	return by(tb, &redis.Options{Addr: proxy.Addr(), MaxRetries: retries}), proxy
+	return lib(tb, &redis.Options{Addr: proxy.Addr(), MaxRetries: retries}), proxy
 }
 
 func request(lock, holder string) piton.Request {

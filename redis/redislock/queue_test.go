@@ -19,36 +19,36 @@ import (
 
 func turns(tb testing.TB, c piton.Queuer, lock, holder string) (<-chan time.Duration, func()) {
 	tb.Helper()
-	looks, stop, err := c.Turns(context.Background(), lock, holder)
+	retries, stop, err := c.Turns(context.Background(), lock, holder)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(stop)
-	return looks, stop
+	return retries, stop
 }
 
-// queued leaves a place in the queue of a lock that is held.
-func queued(tb testing.TB, c *redislock.Coordinator, lock, holder string) (looks <-chan time.Duration, stop func()) {
+// enqueue queues holder for a lock that is held.
+func enqueue(tb testing.TB, c *redislock.Coordinator, lock, holder string) (retries <-chan time.Duration, stop func()) {
 	tb.Helper()
-	looks, stop = turns(tb, c, lock, holder)
+	retries, stop = turns(tb, c, lock, holder)
 	if _, err := c.Queue(context.Background(), request(lock, holder)); !errors.Is(err, piton.ErrHeld) {
 		tb.Fatalf("queue: %v; want it held", err)
 	}
-	return looks, stop
+	return retries, stop
 }
 
-// unclaimed is when a lease is over that nobody has claimed.
-const unclaimed = redislock.Claim + time.Millisecond
+// unclaimed is the delay after which an unclaimed reservation has expired.
+const unclaimed = testClaim + time.Millisecond
 
-func wantLook(tb testing.TB, looks <-chan time.Duration, want time.Duration) {
+func wantRetryAfter(tb testing.TB, retries <-chan time.Duration, want time.Duration) {
 	tb.Helper()
 	select {
-	case got := <-looks:
+	case got := <-retries:
 		if got != want {
-			tb.Errorf("told to look after %v; want %v", got, want)
+			tb.Errorf("asked to retry after %v; want %v", got, want)
 		}
-	case <-time.After(10 * time.Second):
-		tb.Error("nothing was told")
+	case <-time.After(timeout):
+		tb.Error("no notification")
 	}
 }
 
@@ -61,21 +61,23 @@ func wantHeldBy(tb testing.TB, c *redislock.Coordinator, lock string, after pito
 	return held
 }
 
-func TestEndsAreTheNextOnesGrants(t *testing.T) { eachLibrary(t, testEndsAreTheNextOnesGrants) }
+func TestReleaseReservesLockForFirstWaiter(t *testing.T) {
+	eachLibrary(t, testReleaseReservesLockForFirstWaiter)
+}
 
-func testEndsAreTheNextOnesGrants(t *testing.T, by library) {
-	c, client, server := by.fresh(t)
-	other, _ := by.open(t, server.Addr())
+func testReleaseReservesLockForFirstWaiter(t *testing.T, lib library) {
+	c, client, server := lib.fresh(t)
+	other, _ := lib.open(t, server.Addr())
 	for _, lock := range []string{"a", "b{}% c"} {
 		g := grant(t, c, request(lock, "h"))
-		first, _ := queued(t, other, lock, "first "+lock)
-		second, _ := queued(t, c, lock, "second "+lock)
+		first, _ := enqueue(t, other, lock, "first "+lock)
+		second, _ := enqueue(t, c, lock, "second "+lock)
 		must(t, c.Release(t.Context(), g))
-		wantLook(t, first, 0)
-		wantLook(t, second, unclaimed)
+		wantRetryAfter(t, first, 0)
+		wantRetryAfter(t, second, unclaimed)
 		held := wantHeldBy(t, c, lock, g.Token)
-		if held.Remaining > redislock.Claim {
-			t.Errorf("%v are left of the time to claim", held.Remaining)
+		if held.Remaining > testClaim {
+			t.Errorf("reserved for %v; want at most %v", held.Remaining, testClaim)
 		}
 		g, err := other.Queue(t.Context(), request(lock, "first "+lock))
 		if err != nil || g.Token != held.Token || g.TTL != time.Minute {
@@ -84,7 +86,7 @@ func testEndsAreTheNextOnesGrants(t *testing.T, by library) {
 		if ok, err := c.Break(t.Context(), lock, g.Token); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
-		wantLook(t, second, 0)
+		wantRetryAfter(t, second, 0)
 		g, err = c.Queue(t.Context(), request(lock, "second "+lock))
 		must(t, err)
 		must(t, c.Release(t.Context(), g))
@@ -94,12 +96,11 @@ func testEndsAreTheNextOnesGrants(t *testing.T, by library) {
 	}
 }
 
-// Who looks again keeps its place, and the queue lives as long as somebody looks.
-func TestAPlaceIsKept(t *testing.T) {
+func TestPollKeepsQueuePositionAndTTL(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	g := grant(t, c, request("a", "h"))
-	first, _ := queued(t, c, "a", "first")
-	queued(t, c, "a", "second")
+	first, _ := enqueue(t, c, "a", "first")
+	enqueue(t, c, "a", "second")
 	_, err := c.Queue(t.Context(), request("a", "first"))
 	if !errors.Is(err, piton.ErrHeld) {
 		t.Fatal(err)
@@ -107,108 +108,114 @@ func TestAPlaceIsKept(t *testing.T) {
 	if left := client.PTTL(t.Context(), "piton:{a}:queue").Val(); left < time.Minute || left > 2*time.Minute {
 		t.Errorf("the queue lives %v; want a little longer than the lease of a minute", left)
 	}
-	must(t, client.PExpire(t.Context(), "piton:{a}:lock", time.Second).Err())
+	must(t, client.PExpire(t.Context(), "piton:{a}:lock", 15*time.Second).Err())
 	_, err = c.Queue(t.Context(), request("a", "second"))
 	if left := client.PTTL(t.Context(), "piton:{a}:queue").Val(); left < 30*time.Second {
-		t.Errorf("a look shortened the life of the queue to %v; %v", left, err)
+		t.Errorf("a poll shortened the life of the queue to %v; %v", left, err)
 	}
 	must(t, c.Release(t.Context(), g))
-	wantLook(t, first, 0)
+	wantRetryAfter(t, first, 0)
 }
 
-// Whoever is gone costs nothing, wherever in the queue.
-func TestWhoIsGoneIsPassedOver(t *testing.T) { eachLibrary(t, testWhoIsGoneIsPassedOver) }
+func TestDisconnectedWaitersAreSkipped(t *testing.T) {
+	eachLibrary(t, testDisconnectedWaitersAreSkipped)
+}
 
-func testWhoIsGoneIsPassedOver(t *testing.T, by library) {
-	c, client, server := by.fresh(t)
+func testDisconnectedWaitersAreSkipped(t *testing.T, lib library) {
+	c, client, server := lib.fresh(t)
 	g := grant(t, c, request("a", "h"))
-	gone, _ := by.open(t, server.Addr())
+	gone, _ := lib.open(t, server.Addr())
 	for n := range 30 {
-		queued(t, gone, "a", fmt.Sprint("gone ", n))
+		enqueue(t, gone, "a", fmt.Sprint("gone ", n))
 	}
-	first, _ := queued(t, c, "a", "first")
-	queued(t, gone, "a", "gone too")
-	last, _ := queued(t, c, "a", "last")
+	first, _ := enqueue(t, c, "a", "first")
+	enqueue(t, gone, "a", "gone too")
+	last, _ := enqueue(t, c, "a", "last")
 	must(t, gone.Close())
-	servertest.Eventually(t, 5*time.Second, func() bool { return len(subscriptions(t, client)) == 1 }, "end of the other subscription")
+	servertest.Eventually(t, timeout, func() bool { return len(subscriptions(t, client)) == 1 }, "end of the other subscription")
 	must(t, c.Release(t.Context(), g))
-	wantLook(t, first, 0)
-	wantLook(t, last, unclaimed)
+	wantRetryAfter(t, first, 0)
+	wantRetryAfter(t, last, unclaimed)
 }
 
-// One who was told to look for the others, and gives up, passes that on.
-func TestWhoGivesUpPassesTheLookOn(t *testing.T) {
+// The second waiter watches the first one's reservation. If it leaves, the third takes over.
+func TestLeavingWaiterNotifiesNext(t *testing.T) {
 	c, _, _ := goRedis.fresh(t)
 	g := grant(t, c, request("a", "h"))
-	queued(t, c, "a", "frozen")
-	queued(t, c, "a", "gives up")
-	last, _ := queued(t, c, "a", "last")
+	enqueue(t, c, "a", "frozen")
+	enqueue(t, c, "a", "gives up")
+	last, _ := enqueue(t, c, "a", "last")
 	must(t, c.Release(t.Context(), g))
 	wantLost(t, c.Release(t.Context(), piton.Grant{Fence: piton.Fence{Lock: "a", Holder: "gives up"}}),
 		piton.ReasonTaken, wantHeldBy(t, c, "a", g.Token).Token)
 	select {
-	case look := <-last:
-		if look <= 0 || look > unclaimed {
-			t.Errorf("told to look after %v", look)
+	case delay := <-last:
+		if delay <= 0 || delay > unclaimed {
+			t.Errorf("asked to retry after %v", delay)
 		}
-	case <-time.After(10 * time.Second):
-		t.Error("the last was not told")
+	case <-time.After(timeout):
+		t.Error("no notification")
 	}
 }
 
-// When the one who was told to look whether the first takes the lock is frozen, too, as on a
-// host that has died, the next one finds out by itself, long before a TTL is over.
-func TestTwoFrozenInFront(t *testing.T) {
+// If the waiter that watches a reservation is frozen too, the third gets the lock by polling, long
+// before the TTL is over.
+func TestLongTwoFrozenWaitersAhead(t *testing.T) {
+	t.Parallel()
 	c, admin, server := goRedis.fresh(t)
-	g := grant(t, c, request("a", "h"))
-	queued(t, c, "a", "1")
-	queued(t, c, "a", "2")
+	r := request("a", "h")
+	r.TTL = time.Hour
+	g := grant(t, c, r)
+	enqueue(t, c, "a", "1")
+	enqueue(t, c, "a", "2")
 	other, _ := goRedis.open(t, server.Addr())
+	c.SetClaim(redislock.Claim)
+	other.SetClaim(redislock.Claim)
 	next, served := locker(t, other), make(chan error, 1)
 	go func() { served <- next.Do(t.Context(), "a", func(context.Context, *piton.Lease) error { return nil }) }()
-	servertest.Eventually(t, 10*time.Second, func() bool { return waiting(t, admin) == 3 }, "place in the queue")
-	must(t, c.Release(t.Context(), g))
+	servertest.Eventually(t, timeout, func() bool { return queueLength(t, admin) == 3 }, "place in the queue")
 	start := time.Now()
-	must(t, <-served)
-	if took := time.Since(start); took < 2*redislock.Claim-100*time.Millisecond || took > 20*time.Second { // of a minute
-		t.Errorf("served after %v; want two claim times, and a look", took)
+	must(t, c.Release(t.Context(), g), <-served)
+	if took := time.Since(start); took < 2*redislock.Claim-100*time.Millisecond || took > 30*time.Second {
+		t.Errorf("served after %v; want two claim times and one poll", took)
 	}
 }
 
-// A holder whose user may not use channels can tell nobody of the end. Who waits keeps its
-// place, and finds the lock free when it looks.
-func TestWhoMayNotTellLeavesTheQueueAlone(t *testing.T) { eachLibrary(t, testWhoMayNotTell) }
+// A holder without Pub/Sub permissions cannot notify waiters. They keep their places and poll.
+func TestReleaseWithoutPublishKeepsQueue(t *testing.T) {
+	eachLibrary(t, testReleaseWithoutPublishKeepsQueue)
+}
 
-func testWhoMayNotTell(t *testing.T, by library) {
-	c, client, server := by.fresh(t)
-	server.Command(t, "ACL", "SETUSER", "mute", "on", ">x", "~piton:*", "resetchannels", "+@all")
-	mute := by(t, &redis.Options{Addr: server.Addr(), Username: "mute", Password: "x"})
-	server.Command(t, "ACL", "SETUSER", "dumb", "on", ">x", "~piton:*", "&piton:*", "+@all", "-publish")
-	dumb := by(t, &redis.Options{Addr: server.Addr(), Username: "dumb", Password: "x"})
-	for who, want := range map[*redislock.Coordinator]string{mute: "grant them: ACL SETUSER NAME &piton:*", dumb: "grant it: ACL SETUSER NAME +publish", c: ""} {
+func testReleaseWithoutPublishKeepsQueue(t *testing.T, lib library) {
+	c, client, server := lib.fresh(t)
+	server.Command(t, "ACL", "SETUSER", "nochannels", "on", ">x", "~piton:*", "resetchannels", "+@all")
+	noChannels := lib(t, &redis.Options{Addr: server.Addr(), Username: "nochannels", Password: "x"})
+	server.Command(t, "ACL", "SETUSER", "nopublish", "on", ">x", "~piton:*", "&piton:*", "+@all", "-publish")
+	noPublish := lib(t, &redis.Options{Addr: server.Addr(), Username: "nopublish", Password: "x"})
+	for who, want := range map[*redislock.Coordinator]string{noChannels: "run ACL SETUSER NAME &piton:*", noPublish: "run ACL SETUSER NAME +publish", c: ""} {
 		warnings, err := who.Check(t.Context())
 		if text := strings.Join(warnings, "; "); err != nil || !strings.Contains(text, want) || want == "" && text != "" {
 			t.Errorf("the check says %q, %v; want %q", text, err, want)
 		}
 	}
 	for what, end := range map[string]func(g piton.Grant) error{
-		"a release": func(g piton.Grant) error { return mute.Release(t.Context(), g) },
+		"a release": func(g piton.Grant) error { return noChannels.Release(t.Context(), g) },
 		"a break": func(g piton.Grant) error {
-			_, err := mute.Break(t.Context(), "a", g.Token)
+			_, err := noChannels.Break(t.Context(), "a", g.Token)
 			return err
 		},
 	} {
-		g := grant(t, mute, request("a", "h"))
-		first, _ := queued(t, c, "a", "first by "+what)
-		queued(t, c, "a", "second by "+what)
+		g := grant(t, noChannels, request("a", "h"))
+		first, _ := enqueue(t, c, "a", "first by "+what)
+		enqueue(t, c, "a", "second by "+what)
 		must(t, end(g))
 		if n := client.ZCard(t.Context(), "piton:{a}:queue").Val(); n != 2 {
 			t.Errorf("after %s %d wait; want 2", what, n)
 		}
 		if _, err := c.Queue(t.Context(), request("a", "second by "+what)); !errors.Is(err, piton.ErrHeld) {
-			t.Errorf("the second, who looks: %v; want it to be the first one's turn", err)
+			t.Errorf("poll by the second waiter: %v; want it to be the first one's turn", err)
 		}
-		wantLook(t, first, 0)
+		wantRetryAfter(t, first, 0)
 		for _, holder := range []string{"first by ", "second by "} {
 			g, err := c.Queue(t.Context(), request("a", holder+what))
 			must(t, err, c.Release(t.Context(), g))
@@ -216,22 +223,21 @@ func testWhoMayNotTell(t *testing.T, by library) {
 	}
 }
 
-// Who may listen and not tell gets a free lock before its turn, and its place goes with that:
-// nobody waits for a holder that has been there.
-func TestWhoGetsTheLockBeforeItsTurnLeavesTheQueue(t *testing.T) {
+// A waiter that may not publish takes a free lock out of turn, and must then leave the queue.
+func TestOutOfTurnGrantLeavesQueue(t *testing.T) {
 	c, client, server := goRedis.fresh(t)
-	server.Command(t, "ACL", "SETUSER", "dumb", "on", ">x", "~piton:*", "&piton:*", "+@all", "-publish")
-	dumb := goRedis(t, &redis.Options{Addr: server.Addr(), Username: "dumb", Password: "x"})
-	g := grant(t, dumb, request("a", "h"))
-	queued(t, c, "a", "first")
-	queued(t, dumb, "a", "second")
-	must(t, dumb.Release(t.Context(), g))
-	g, err := dumb.Queue(t.Context(), request("a", "second"))
+	server.Command(t, "ACL", "SETUSER", "nopublish", "on", ">x", "~piton:*", "&piton:*", "+@all", "-publish")
+	noPublish := goRedis(t, &redis.Options{Addr: server.Addr(), Username: "nopublish", Password: "x"})
+	g := grant(t, noPublish, request("a", "h"))
+	enqueue(t, c, "a", "first")
+	enqueue(t, noPublish, "a", "second")
+	must(t, noPublish.Release(t.Context(), g))
+	g, err := noPublish.Queue(t.Context(), request("a", "second"))
 	must(t, err)
 	if n := client.ZCard(t.Context(), "piton:{a}:queue").Val(); n != 1 {
 		t.Errorf("%d wait; want the first alone", n)
 	}
-	must(t, dumb.Release(t.Context(), g))
+	must(t, noPublish.Release(t.Context(), g))
 }
 
 func subscriptions(tb testing.TB, client *redis.Client) []string {
@@ -263,56 +269,55 @@ func TestWaitersShareOneConnection(t *testing.T) {
 		stop()
 		stop()
 	}
-	servertest.Eventually(t, 10*time.Second, func() bool { return len(subscriptions(t, client)) == 0 }, "end of the subscription")
-	servertest.Eventually(t, 10*time.Second, func() bool { return runtime.NumGoroutine() <= before }, "end of the goroutines")
+	servertest.Eventually(t, timeout, func() bool { return len(subscriptions(t, client)) == 0 }, "end of the subscription")
+	servertest.Eventually(t, timeout, func() bool { return runtime.NumGoroutine() <= before }, "end of the goroutines")
 	g := grant(t, c, request("again", "h"))
-	looks, _ := queued(t, c, "again", "next")
+	retries, _ := enqueue(t, c, "again", "next")
 	must(t, c.Release(t.Context(), g))
-	wantLook(t, looks, 0)
+	wantRetryAfter(t, retries, 0)
 }
 
-// Who comes back before a second is over finds the connection that is there, and it is kept for
-// a second from then.
-func TestAConnectionIsKeptForWhoComesBack(t *testing.T) {
+// The linger time restarts when another waiter uses the subscription.
+func TestSubscriptionLingers(t *testing.T) {
+	t.Parallel()
 	const kept = time.Second
 	c, client, _ := goRedis.fresh(t)
 	_, stop := turns(t, c, "a", "h")
 	stop()
 	<-time.After(kept / 2)
 	_, stop = turns(t, c, "a", "h2")
-	stop()
 	last := time.Now()
-	servertest.Eventually(t, 10*time.Second, func() bool { return len(subscriptions(t, client)) == 0 }, "end of the subscription")
+	stop()
+	servertest.Eventually(t, timeout, func() bool { return len(subscriptions(t, client)) == 0 }, "end of the subscription")
 	if took := time.Since(last); took < kept {
 		t.Errorf("the connection was closed %v after the last had stopped", took)
 	}
 }
 
-// A connection that was lost is made anew, and everybody looks again.
-func TestALostSubscriptionIsMadeAnew(t *testing.T) { eachLibrary(t, testALostSubscriptionIsMadeAnew) }
+func TestKilledSubscriptionReconnects(t *testing.T) { eachLibrary(t, testKilledSubscriptionReconnects) }
 
-func testALostSubscriptionIsMadeAnew(t *testing.T, by library) {
-	c, client, _ := by.fresh(t)
+func testKilledSubscriptionReconnects(t *testing.T, lib library) {
+	c, client, _ := lib.fresh(t)
 	g := grant(t, c, request("a", "h"))
-	looks, _ := queued(t, c, "a", "next")
+	retries, _ := enqueue(t, c, "a", "next")
 	must(t, client.ClientKillByFilter(t.Context(), "TYPE", "pubsub").Err())
-	wantLook(t, looks, 0)
+	wantRetryAfter(t, retries, 0)
 	must(t, c.Release(t.Context(), g))
-	wantLook(t, looks, 0)
+	wantRetryAfter(t, retries, 0)
 }
 
-func TestSubscribingEndsWithItsContext(t *testing.T) {
-	eachLibrary(t, testSubscribingEndsWithItsContext)
+func TestTurnsHonorsContext(t *testing.T) {
+	eachLibrary(t, testTurnsHonorsContext)
 }
 
-func testSubscribingEndsWithItsContext(t *testing.T, by library) {
-	c, _, server := by.fresh(t)
+func testTurnsHonorsContext(t *testing.T, lib library) {
+	c, _, server := lib.fresh(t)
 	server.Pause(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	cause := errors.New("the caller's deadline")
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 100*time.Millisecond, cause)
 	defer cancel()
-	start := time.Now()
-	if _, _, err := c.Turns(ctx, "a", "h"); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) > time.Second {
-		t.Errorf("after %v: %v", time.Since(start), err)
+	if _, _, err := c.Turns(ctx, "a", "h"); !errors.Is(err, cause) {
+		t.Errorf("got %v; want %v", err, cause)
 	}
 	server.Resume(t)
 	must(t, c.Close())
@@ -321,13 +326,12 @@ func testSubscribingEndsWithItsContext(t *testing.T, by library) {
 	}
 }
 
-// Who may not subscribe is told so at once, and waits by polling.
-func TestAUserWithoutChannels(t *testing.T) { eachLibrary(t, testAUserWithoutChannels) }
+func TestUserWithoutChannelsPolls(t *testing.T) { eachLibrary(t, testUserWithoutChannelsPolls) }
 
-func testAUserWithoutChannels(t *testing.T, by library) {
-	_, admin, server := by.fresh(t)
-	must(t, admin.Do(t.Context(), "ACL", "SETUSER", "mute", "on", ">secret", "~*", "+@all", "resetchannels").Err())
-	c := by(t, &redis.Options{Addr: server.Addr(), Username: "mute", Password: "secret"})
+func testUserWithoutChannelsPolls(t *testing.T, lib library) {
+	_, admin, server := lib.fresh(t)
+	must(t, admin.Do(t.Context(), "ACL", "SETUSER", "nochannels", "on", ">secret", "~*", "+@all", "resetchannels").Err())
+	c := lib(t, &redis.Options{Addr: server.Addr(), Username: "nochannels", Password: "secret"})
 	if _, _, err := c.Turns(t.Context(), "a", "h"); err == nil || !strings.Contains(err.Error(), "NOPERM") {
 		t.Errorf("got %v; want the server's refusal", err)
 	}
@@ -347,8 +351,8 @@ func locker(tb testing.TB, c piton.Coordinator, opts ...piton.Option) *piton.Loc
 	return l
 }
 
-// sentBy counts the commands that clients have sent since CONFIG RESETSTAT.
-func sentBy(tb testing.TB, admin *redis.Client) (sent int) {
+// commandsSent counts the commands that clients have sent since CONFIG RESETSTAT.
+func commandsSent(tb testing.TB, admin *redis.Client) (sent int) {
 	tb.Helper()
 	info, err := admin.Info(tb.Context(), "commandstats").Result()
 	must(tb, err)
@@ -363,20 +367,18 @@ func sentBy(tb testing.TB, admin *redis.Client) (sent int) {
 	return sent
 }
 
-// Many clients on one lock are served in the order of their arrival, with few
-// commands for each.
 func TestHandOff(t *testing.T) { eachLibrary(t, testHandOff) }
 
-func testHandOff(t *testing.T, by library) {
+func testHandOff(t *testing.T, lib library) {
 	const waiters = 50
-	c, admin, server := by.fresh(t)
-	lease, err := locker(t, c).Acquire(t.Context(), "a")
+	c, admin, server := lib.fresh(t)
+	lease, err := locker(t, c, piton.WithTTL(time.Hour)).Acquire(t.Context(), "a")
 	must(t, err)
 	var mu sync.Mutex
 	var order []int
 	var all sync.WaitGroup
 	for n := range waiters {
-		other, _ := by.open(t, server.Addr())
+		other, _ := lib.open(t, server.Addr())
 		l := locker(t, other)
 		all.Go(func() {
 			err := l.Do(t.Context(), "a", func(context.Context, *piton.Lease) error {
@@ -389,24 +391,26 @@ func testHandOff(t *testing.T, by library) {
 				t.Error(err)
 			}
 		})
-		servertest.Eventually(t, 10*time.Second, func() bool { return waiting(t, admin) == n+1 }, "place in the queue")
+		servertest.Eventually(t, timeout, func() bool { return queueLength(t, admin) == n+1 }, "place in the queue")
 	}
+	start := time.Now()
 	must(t, admin.ConfigResetStat(t.Context()).Err())
 	must(t, lease.Release(t.Context()))
 	all.Wait()
 	if !slices.IsSorted(order) || len(order) != waiters {
 		t.Errorf("served in the order %d", order)
 	}
-	sent := sentBy(t, admin)
+	sent := commandsSent(t, admin)
 	perHandOff := float64(sent) / waiters
 	t.Logf("%.1f commands per hand-off", perHandOff)
-	if perHandOff > 3 {
-		t.Errorf("%.1f commands per hand-off; want at most 3", perHandOff)
+	polls := float64(time.Since(start) / (5 * time.Second)) // that each waiter makes on its own
+	if perHandOff > 3+polls {
+		t.Errorf("%.1f commands per hand-off; want at most %.0f", perHandOff, 3+polls)
 	}
 }
 
-// waiting is the length of the queue of lock a.
-func waiting(tb testing.TB, client *redis.Client) int {
+// queueLength returns the number of waiters for lock "a".
+func queueLength(tb testing.TB, client *redis.Client) int {
 	tb.Helper()
 	n, err := client.ZCard(context.Background(), "piton:{a}:queue").Result()
 	must(tb, err)

@@ -17,12 +17,12 @@ import (
 func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	first := grant(t, c, request("a", "h1"))
-	must(t, client.PExpire(t.Context(), "piton:{a}:lock", time.Second).Err())
+	must(t, client.PExpire(t.Context(), "piton:{a}:lock", 30*time.Second).Err())
 	if again := grant(t, c, request("a", "h1")); again != first {
 		t.Errorf("the second time %v; want %v", again, first)
 	}
 	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left < 50*time.Second {
-		t.Errorf("%v left; want the time started anew", left)
+		t.Errorf("%v left; want the TTL reset", left)
 	}
 	r := request("a", "h1")
 	r.Floor = first.Token + 1000
@@ -39,7 +39,7 @@ func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 	}
 }
 
-func TestAClientWithoutAPasswordIsTold(t *testing.T) {
+func TestMissingPasswordIsExplained(t *testing.T) {
 	server := servertest.StartRedis(t)
 	server.Command(t, "CONFIG", "SET", "requirepass", "s3cret")
 	client := redis.NewClient(&redis.Options{Addr: server.Addr()})
@@ -50,7 +50,7 @@ func TestAClientWithoutAPasswordIsTold(t *testing.T) {
 	_, acquiring := c.Acquire(t.Context(), request("a", "h1"))
 	_, renewing := c.Renew(t.Context(), g)
 	for _, err := range []error{acquiring, renewing, c.Release(t.Context(), g)} {
-		if err == nil || !strings.Contains(err.Error(), "the server wants a password, and the client has none; set ") {
+		if err == nil || !strings.Contains(err.Error(), "the server requires a password; set ") {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -68,8 +68,8 @@ func TestTokensComeFromTheCounterAndTheClock(t *testing.T) {
 	if second.Token != first.Token+1_000_001 {
 		t.Errorf("token %d; want the counter's next, %d", second.Token, first.Token+1_000_001)
 	}
-	must(t, client.FlushAll(t.Context()).Err()) // the clock restarts above all but the jump
-	servertest.Eventually(t, 5*time.Second, func() bool { return client.Time(t.Context()).Val().UnixMilli() > int64(first.Token) }, "the next millisecond")
+	must(t, client.FlushAll(t.Context()).Err()) // now only the clock keeps tokens growing
+	servertest.Eventually(t, timeout, func() bool { return client.Time(t.Context()).Val().UnixMilli() > int64(first.Token) }, "the next millisecond")
 	if third := grant(t, c, request("a", "h3")); third.Token <= first.Token {
 		t.Errorf("token %d after %d and FLUSHALL", third.Token, first.Token)
 	}
@@ -110,7 +110,7 @@ func TestRenewOnlyOwn(t *testing.T) {
 	_, err := c.Renew(t.Context(), old)
 	wantLost(t, err, piton.ReasonExpired, 0)
 	if n := client.Exists(t.Context(), "piton:{a}:lock").Val(); n != 0 {
-		t.Error("the renewal made the key anew")
+		t.Error("the renewal recreated the key")
 	}
 	next := grant(t, c, request("a", "h2"))
 	must(t, client.PExpire(t.Context(), "piton:{a}:lock", 20*time.Second).Err())
@@ -144,7 +144,7 @@ func TestReleaseOnlyOwn(t *testing.T) {
 	if held, ok, err := c.Get(t.Context(), "a"); !ok || held.Token != next.Token || err != nil {
 		t.Errorf("held by %+v, %v, %v", held, ok, err)
 	}
-	next.Token = 0 // whatever the holder holds
+	next.Token = 0 // matches any grant of the holder
 	must(t, c.Release(t.Context(), next))
 	if _, ok, _ := c.Get(t.Context(), "a"); ok {
 		t.Error("still held")
@@ -169,26 +169,28 @@ func TestBreakComparesTheToken(t *testing.T) {
 	}
 }
 
-func TestScriptsAreLoadedAgain(t *testing.T) { eachLibrary(t, testScriptsAreLoadedAgain) }
+func TestScriptsAreReloaded(t *testing.T) { eachLibrary(t, testScriptsAreReloaded) }
 
-func testScriptsAreLoadedAgain(t *testing.T, by library) {
-	c, client, server := by.fresh(t)
+func testScriptsAreReloaded(t *testing.T, lib library) {
+	c, client, server := lib.fresh(t)
 	forget := map[string]func(){
 		"SCRIPT FLUSH": func() { must(t, client.ScriptFlush(t.Context()).Err()) },
 		"restart": func() {
 			server.Restart(t)
-			for n := range 64 { // rueidis has several connections, and learns of each by using it that it has ended
-				servertest.Eventually(t, 20*time.Second, func() bool {
+			for n := range 64 { // rueidis has several connections and reconnects each only when it is used
+				servertest.Eventually(t, timeout, func() bool {
 					_, _, err := c.Get(t.Context(), fmt.Sprint("nobody's ", n))
 					return err == nil
-				}, "an answer after the restart")
+				}, "a response after the restart")
 			}
 		},
 	}
 	for name, lose := range forget {
 		var grants []piton.Grant
 		for n := range 600 {
-			grants = append(grants, grant(t, c, request(fmt.Sprintf("%s %d", name, n), "h")))
+			r := request(fmt.Sprintf("%s %d", name, n), "h")
+			r.TTL = time.Hour
+			grants = append(grants, grant(t, c, r))
 		}
 		must(t, c.Release(t.Context(), grants[5]))
 		lose()
@@ -209,10 +211,10 @@ func testScriptsAreLoadedAgain(t *testing.T, by library) {
 	}
 }
 
-func TestABatchTellsEachApart(t *testing.T) { eachLibrary(t, testABatchTellsEachApart) }
+func TestRenewBatchReportsEachGrant(t *testing.T) { eachLibrary(t, testRenewBatchReportsEachGrant) }
 
-func testABatchTellsEachApart(t *testing.T, by library) {
-	c, _, server := by.fresh(t)
+func testRenewBatchReportsEachGrant(t *testing.T, lib library) {
+	c, _, server := lib.fresh(t)
 	a, b := grant(t, c, request("a", "h")), grant(t, c, request("b", "h"))
 	invalid := piton.Grant{Fence: piton.Fence{Lock: "", Token: 1, Holder: "h"}, TTL: time.Second}
 	must(t, c.Release(t.Context(), b))
@@ -237,10 +239,10 @@ func testABatchTellsEachApart(t *testing.T, by library) {
 	server.Resume(t)
 }
 
-func TestNamesAreFoundAsTheyAre(t *testing.T) { eachLibrary(t, testNamesAreFoundAsTheyAre) }
+func TestGetAndListOddNames(t *testing.T) { eachLibrary(t, testGetAndListOddNames) }
 
-func testNamesAreFoundAsTheyAre(t *testing.T, by library) {
-	c, _, _ := by.fresh(t)
+func testGetAndListOddNames(t *testing.T, lib library) {
+	c, _, _ := lib.fresh(t)
 	names := []string{
 		"a", "A", "a ", "a/b", "a{b}c", "}", "{", "%", "%7B", "{%7B}", `a"b`, `a\b`, "*", "?", "[a]", "é", "e\u0301", "🧗", "a\nb",
 		"}:lock", "x}:lock", strings.Repeat("x", 512),
@@ -277,7 +279,7 @@ func testNamesAreFoundAsTheyAre(t *testing.T, by library) {
 	}
 }
 
-func TestBadRequestsAreRefused(t *testing.T) {
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	c, client, _ := goRedis.fresh(t)
 	for what, r := range map[string]piton.Request{
 		"name": {Holder: "h", TTL: time.Second}, "holder": {Lock: "a", TTL: time.Second},
@@ -301,8 +303,8 @@ func TestBadRequestsAreRefused(t *testing.T) {
 
 func TestCheckWarnsOfEviction(t *testing.T) { eachLibrary(t, testCheckWarnsOfEviction) }
 
-func testCheckWarnsOfEviction(t *testing.T, by library) {
-	c, client, _ := by.fresh(t)
+func testCheckWarnsOfEviction(t *testing.T, lib library) {
+	c, client, _ := lib.fresh(t)
 	for policy, warned := range map[string]bool{"noeviction": false, "allkeys-lru": true, "volatile-ttl": true} {
 		must(t, client.ConfigSet(t.Context(), "maxmemory-policy", policy).Err())
 		warnings, err := c.Check(t.Context())
@@ -315,16 +317,14 @@ func testCheckWarnsOfEviction(t *testing.T, by library) {
 	}
 }
 
-// A server that is full takes no new locks, and lets nobody down who has one: leases are
-// renewed, also when their counter would end, given back, and handed on to who waits, for
-// whom there has to be room by then.
-func TestAFullServer(t *testing.T) { eachLibrary(t, testAFullServer) }
+// A full server rejects new locks but still renews, releases and notifies the next waiter.
+func TestServerOutOfMemory(t *testing.T) { eachLibrary(t, testServerOutOfMemory) }
 
-func testAFullServer(t *testing.T, by library) {
-	c, client, _ := by.fresh(t)
+func testServerOutOfMemory(t *testing.T, lib library) {
+	c, client, _ := lib.fresh(t)
 	g := grant(t, c, request("a", "h"))
 	alone := grant(t, c, request("b", "h"))
-	first, _ := queued(t, c, "a", "first")
+	first, _ := enqueue(t, c, "a", "first")
 	must(t, client.PExpire(t.Context(), "piton:{a}:token", time.Minute).Err())
 	must(t, client.ConfigSet(t.Context(), "maxmemory", "1").Err())
 	if _, err := c.Acquire(t.Context(), request("c", "h")); err == nil || errors.Is(err, piton.ErrHeld) {
@@ -336,16 +336,16 @@ func testAFullServer(t *testing.T, by library) {
 		t.Errorf("the counter ends in %v", left)
 	}
 	must(t, c.Release(t.Context(), alone), c.Release(t.Context(), g))
-	wantLook(t, first, 0)
+	wantRetryAfter(t, first, 0)
 	must(t, client.ConfigSet(t.Context(), "maxmemory", "0").Err())
 	next, err := c.Queue(t.Context(), request("a", "first"))
 	must(t, err, c.Release(t.Context(), next))
 }
 
-// The age of the last heartbeat is known by the TTL, which grants of older programs lack.
+// HeartbeatAge is derived from the stored TTL, and is zero without one.
 func TestHeartbeatAge(t *testing.T) {
-	eachLibrary(t, func(t *testing.T, by library) {
-		c, admin, _ := by.fresh(t)
+	eachLibrary(t, func(t *testing.T, lib library) {
+		c, admin, _ := lib.fresh(t)
 		grant(t, c, request("a", "h"))
 		must(t, admin.PExpire(t.Context(), "piton:{a}:lock", 20*time.Second).Err()) // as if 40 s had passed
 		held, ok, err := c.Get(t.Context(), "a")

@@ -29,7 +29,7 @@ func (c *Coordinator) Check(ctx context.Context) (warnings []string, err error) 
 			return false
 		}
 		if responded++; responded == c.majority {
-			time.AfterFunc(checkGrace, func() { cancel(errors.New("timed out")) })
+			time.AfterFunc(checkGrace+c.grace, func() { cancel(errors.New("timed out")) })
 		}
 		info, name := r.value.(map[string]string), c.servers[r.from].name
 		warnings = append(warnings, serverWarnings(info, name)...)

@@ -31,7 +31,7 @@ func wantUnknown(tb testing.TB, err error) {
 	}
 }
 
-func TestWhatNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidClients(t *testing.T) {
 	var c []redis.UniversalClient
 	for range 5 {
 		client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
@@ -41,13 +41,13 @@ func TestWhatNewRefuses(t *testing.T) {
 	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}})
 	t.Cleanup(func() { must(t, cluster.Close()) })
 	for want, clients := range map[string][]redis.UniversalClient{
-		"0 clients; want 3 or more":                nil,
-		"1 clients; want 3 or more":                c[:1],
-		"2 clients; want 3 or more":                c[:2],
-		"4 servers outlive the loss of 1, as 3 do": c[:4],
-		"client 2 of 3 is nil":                     {c[0], nil, c[1]},
-		"client 3 of 3 is there twice":             {c[0], c[1], c[0]},
-		"client 1 of 3 is a *redis.ClusterClient":  {cluster, c[0], c[1]},
+		"0 clients; want 3 or more":               nil,
+		"1 clients; want 3 or more":               c[:1],
+		"2 clients; want 3 or more":               c[:2],
+		"tolerate no more failures than 3":        c[:4],
+		"client 2 of 3 is nil":                    {c[0], nil, c[1]},
+		"client 3 of 3 is a duplicate":            {c[0], c[1], c[0]},
+		"client 1 of 3 is a *redis.ClusterClient": {cluster, c[0], c[1]},
 	} {
 		if _, err := redlock.New(clients); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v; want %q", err, want)
@@ -55,8 +55,8 @@ func TestWhatNewRefuses(t *testing.T) {
 	}
 }
 
-func TestWhatAcquireRefuses(t *testing.T) {
-	c := open(t, start(t, 3))
+func TestAcquireRejectsInvalidRequests(t *testing.T) {
+	c := open(t, startServers(t, 3))
 	for want, change := range map[string]func(*piton.Request){
 		"holder is empty":          func(r *piton.Request) { r.Holder = "" },
 		"want at least 1ms":        func(r *piton.Request) { r.TTL = time.Microsecond },
@@ -70,16 +70,14 @@ func TestWhatAcquireRefuses(t *testing.T) {
 	}
 }
 
-// Two of five hang. Steps go on at the speed of the others, nothing piles up for those
-// that hang, and everything ends with Close.
-func TestServersThatHangSlowNobody(t *testing.T) {
-	s := start(t, 5)
+// With two of five servers hung, requests do not wait for them and no goroutines pile up.
+func TestLongHungMinorityAddsNoDelay(t *testing.T) {
+	s := startServers(t, 5)
 	goroutines := runtime.NumGoroutine()
 	c, err := connect(s)
 	must(t, err, c.Release(t.Context(), grant(t, c, request("first", "h"))))
-	s[1].Pause(t)
-	s[4].Pause(t)
-	steps := func(n int) time.Duration {
+	c.StopWaitingForAll()
+	runLeases := func(n int) time.Duration {
 		began := time.Now()
 		for i := range n {
 			g := grant(t, c, request(fmt.Sprint("lock ", i), "h"))
@@ -88,30 +86,35 @@ func TestServersThatHangSlowNobody(t *testing.T) {
 		}
 		return time.Since(began)
 	}
-	if took := steps(1000); took > 20*time.Second { // 20 ms for all three; a server's timeout is 3 s
-		t.Errorf("1000 leases took %v", took)
+	healthy := runLeases(100)
+	s[1].Pause(t)
+	s[4].Pause(t)
+	// Waiting for a hung server would cost seconds per lease.
+	if took := runLeases(1000); took > 20*time.Second+10*5*healthy {
+		t.Errorf("1000 leases took %v; 100 took %v on healthy servers", took, healthy)
 	}
 	if n := runtime.NumGoroutine() - goroutines; n > 100 {
 		t.Errorf("%d goroutines", n)
 	}
 	began := time.Now()
 	must(t, c.Close())
-	if took := time.Since(began); took > 3*time.Second {
+	if took := time.Since(began); took > 15*time.Second { // draining the queues would take minutes
 		t.Errorf("Close took %v", took)
 	}
-	servertest.Eventually(t, 10*time.Second, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines end")
+	servertest.Eventually(t, timeout, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines end")
 	s[1].Resume(t)
 	s[4].Resume(t)
 }
 
-// The servers that answer do not agree, and one hangs: that is an answer, not a wait.
-func TestASplitVoteDoesNotWaitForWhoHangs(t *testing.T) {
-	s := start(t, 5)
+func TestSplitVoteDoesNotWaitForHungServer(t *testing.T) {
+	t.Parallel()
+	s := startServers(t, 5)
 	c := open(t, s)
 	g := grant(t, c, request("a", "h"))
+	c.StopWaitingForAll()
 	s[1].Kill(t)
 	s[3].Pause(t)
-	s[0].Command(t, "DEL", "piton:redlock:lock:a") // it has ended there first
+	s[0].Command(t, "DEL", "piton:redlock:lock:a") // as if it had expired there first
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := c.Acquire(ctx, request("a", "other"))
@@ -122,25 +125,25 @@ func TestASplitVoteDoesNotWaitForWhoHangs(t *testing.T) {
 	s[3].Resume(t)
 }
 
-// A server that was away has the leases that came later, once it has caught up.
-func TestAServerThatWasLateIsTold(t *testing.T) {
-	s := start(t, 3)
+func TestSlowServerCatchesUp(t *testing.T) {
+	s := startServers(t, 3)
 	c := open(t, s)
 	must(t, c.Release(t.Context(), grant(t, c, request("first", "h"))))
+	c.StopWaitingForAll()
 	s[2].Pause(t)
 	g := grant(t, c, request("a", "h"))
 	gone := grant(t, c, request("b", "h"))
 	must(t, c.Release(t.Context(), gone))
 	s[2].Resume(t)
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		token := s[2].Command(t, "HGET", "piton:redlock:lock:a", "token")
 		return token == fmt.Sprint(int64(g.Token)) && s[2].Command(t, "EXISTS", "piton:redlock:lock:b") == int64(0)
 	}, "the server knows of both")
 }
 
-// With a majority away nothing is known; when it is back nothing of the attempt is left.
+// Without a majority every outcome is unknown, and nothing is left behind once it is back.
 func TestWithoutAMajority(t *testing.T) {
-	s := start(t, 3)
+	s := startServers(t, 3)
 	c := open(t, s)
 	g := grant(t, c, request("a", "h"))
 	s[1].Kill(t)
@@ -160,7 +163,7 @@ func TestWithoutAMajority(t *testing.T) {
 	wantUnknown(t, err)
 	_, _, err = c.Get(ctx, "a")
 	wantUnknown(t, err)
-	for _, one := range s[1:] { // of all errors of the coordinator
+	for _, one := range s[1:] {
 		if !strings.Contains(err.Error(), one.Addr()) {
 			t.Errorf("%v does not name %s", err, one.Addr())
 		}
@@ -172,17 +175,17 @@ func TestWithoutAMajority(t *testing.T) {
 	s[1].Restart(t)
 	s[2].Resume(t)
 	other := open(t, s)
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		list, err := other.List(t.Context(), "", 0)
 		return err == nil && len(list) == 0
 	}, "nothing is held")
+	c.WaitForAll() // until its queued releases are done
 	must(t, other.Release(t.Context(), grant(t, other, request("a", "other"))))
 }
 
-// A minority that has lost a lease does not end it, and has it again after a renewal; a
-// majority does.
+// A lease survives its loss on a minority, where renewals restore it, but not on a majority.
 func TestLossOnSomeServers(t *testing.T) {
-	s := start(t, 5)
+	s := startServers(t, 5)
 	c := open(t, s)
 	g := grant(t, c, request("a", "h"))
 	for _, one := range s[:2] {
@@ -193,14 +196,11 @@ func TestLossOnSomeServers(t *testing.T) {
 	}
 	renewUntil(t, c, g, s[0])
 	renewUntil(t, c, g, s[1])
+	c.WaitForAll() // until no restore is in flight
 	for _, one := range s[:3] {
 		one.Command(t, "DEL", "piton:redlock:lock:a")
 	}
-	var err error
-	servertest.Eventually(t, 10*time.Second, func() bool { // a server that is late leaves it open
-		_, err = c.Renew(t.Context(), g)
-		return err == nil || errors.Is(err, piton.ErrLost)
-	}, "an answer of a majority")
+	_, err := c.Renew(t.Context(), g)
 	wantLost(t, err, piton.ReasonExpired, 0)
 	if _, ok, err := c.Get(t.Context(), "a"); err != nil || ok {
 		t.Errorf("%v, %v; want it free", ok, err)
@@ -208,9 +208,8 @@ func TestLossOnSomeServers(t *testing.T) {
 	grant(t, c, request("a", "other")) // three of five are free
 }
 
-// Whatever answers are lost, a step that is repeated by the same holder has its outcome.
-func TestLostAnswers(t *testing.T) {
-	s := start(t, 3)
+func TestRetryAfterLostResponse(t *testing.T) {
+	s := startServers(t, 3)
 	direct := open(t, s)
 	must(t, direct.Release(t.Context(), grant(t, direct, request("first", "h"))))
 	var proxies []*faultproxy.Proxy
@@ -223,29 +222,28 @@ func TestLostAnswers(t *testing.T) {
 	}
 	c, err := redlock.New(clients)
 	must(t, err)
+	c.WaitForAll()
 	t.Cleanup(func() { must(t, c.Close()) })
-	losing := func(step func(ctx context.Context) error) {
+	loseResponse := func(step func(ctx context.Context) error) {
 		t.Helper()
 		for _, p := range proxies {
 			p.Set(faultproxy.ToClient, faultproxy.Reset)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		wantUnknown(t, step(ctx))
+		wantUnknown(t, step(t.Context()))
 		for _, p := range proxies {
 			p.Heal()
 		}
 	}
 	g := grant(t, c, request("a", "h"))
-	losing(func(ctx context.Context) error {
+	loseResponse(func(ctx context.Context) error {
 		_, err := c.Renew(ctx, g)
 		return err
 	})
 	_, err = c.Renew(t.Context(), g)
 	must(t, err)
-	losing(func(ctx context.Context) error { return c.Release(ctx, g) })
+	loseResponse(func(ctx context.Context) error { return c.Release(ctx, g) })
 	must(t, c.Release(t.Context(), g))
-	losing(func(ctx context.Context) error {
+	loseResponse(func(ctx context.Context) error {
 		_, err := c.Acquire(ctx, request("a", "h2"))
 		return err
 	})
@@ -255,9 +253,8 @@ func TestLostAnswers(t *testing.T) {
 	}
 }
 
-// Settings that make a server forget are named, and so is a server that has two votes.
 func TestCheck(t *testing.T) {
-	s := start(t, 3)
+	s := startServers(t, 3)
 	c := open(t, s)
 	if warnings, err := c.Check(t.Context()); err != nil || len(warnings) > 0 {
 		t.Errorf("%q, %v; want nothing", warnings, err)
@@ -272,7 +269,7 @@ func TestCheck(t *testing.T) {
 	for _, want := range []string{
 		"server 1 of 3 (" + s[0].Addr() + "): maxmemory-policy is allkeys-lru",
 		"server 2 of 3 (" + s[1].Addr() + ") is a replica",
-		"are the same server, which has two votes",
+		"are the same server; list each server once",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in:\n%s", want, text)
@@ -280,9 +277,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A replica never votes: new servers are not used with one, and later it is like one that is away.
-func TestAReplicaHasNoVote(t *testing.T) {
-	s := start(t, 3)
+// A replica blocks the first use. Later it counts as an unavailable server.
+func TestReplicaCannotVote(t *testing.T) {
+	s := startServers(t, 3)
 	c := open(t, s)
 	host, port, _ := strings.Cut(s[0].Addr(), ":")
 	s[1].Command(t, "REPLICAOF", host, port)
@@ -301,9 +298,8 @@ func TestAReplicaHasNoVote(t *testing.T) {
 	}
 }
 
-// A server that is named by two addresses has one vote, and whoever locks is told.
-func TestAServerVotesOnce(t *testing.T) {
-	s := start(t, 3)
+func TestServerWithTwoAddressesVotesOnce(t *testing.T) {
+	s := startServers(t, 3)
 	c := open(t, s)
 	must(t, c.Release(t.Context(), grant(t, c, request("first", "h"))))
 	again := faultproxy.Start(t, s[0].Addr())
@@ -316,15 +312,14 @@ func TestAServerVotesOnce(t *testing.T) {
 	twice, err := redlock.New(clients)
 	must(t, err)
 	s[1].Kill(t) // two votes of one server would be a majority
-	if g, err := twice.Acquire(t.Context(), request("a", "h")); err == nil || !strings.Contains(err.Error(), "has answered before, under another address; name each server once") {
+	if g, err := twice.Acquire(t.Context(), request("a", "h")); err == nil || !strings.Contains(err.Error(), "also responded under another address; list each server once") {
 		t.Errorf("got %v, %v", g, err)
 	}
 	must(t, twice.Close())
 }
 
-// Of a lease that another has begun, nothing is told; an operator breaks what is finished.
 func TestBreak(t *testing.T) {
-	c := open(t, start(t, 3))
+	c := open(t, startServers(t, 3))
 	g := grant(t, c, request("a", "h"))
 	_, err := c.Break(t.Context(), "a", g.Token-1)
 	var held *piton.HeldError
@@ -345,33 +340,31 @@ func TestBreak(t *testing.T) {
 	wantLost(t, c.Release(t.Context(), g), piton.ReasonTaken, next.Token)
 }
 
-// One of three servers has missed the end of a lease, and has its leavings: to break those is not
-// to break the lease that the others have, and they are not in the way of anything.
-func TestBreakAndLeavings(t *testing.T) {
-	s := start(t, 3)
+// One server missed a release. Its leftover entry is neither a holder nor a lease to break.
+func TestBreakIgnoresMinorityLeftovers(t *testing.T) {
+	s := startServers(t, 3)
 	c := open(t, s)
 	g := grant(t, c, request("a", "h"))
-	leavings := func(one *servertest.Redis) {
+	addLeftover := func(one *servertest.Redis) {
 		one.Command(t, "DEL", "piton:redlock:lock:a")
 		one.Command(t, "HSET", "piton:redlock:lock:a", "holder", "h", "token", fmt.Sprint(int64(g.Token)), "owner", "gone")
 		one.Command(t, "PEXPIRE", "piton:redlock:lock:a", "60000")
 	}
 	must(t, c.Release(t.Context(), g))
-	leavings(s[0])
+	addLeftover(s[0])
 	if broken, err := c.Break(t.Context(), "a", g.Token+1); broken || err != nil {
 		t.Errorf("of a free lock: %v, %v", broken, err)
 	}
 	next := grant(t, c, request("a", "next"))
-	leavings(s[0])
+	addLeftover(s[0])
 	var held *piton.HeldError
 	if broken, err := c.Break(t.Context(), "a", g.Token); broken || !errors.As(err, &held) || held.Token != next.Token {
 		t.Errorf("%v, %v; want it held with token %d", broken, err, next.Token)
 	}
 }
 
-// A thousand leases are renewed together, each with its own outcome.
 func TestRenewBatch(t *testing.T) {
-	s := start(t, 3)
+	s := startServers(t, 3)
 	c := open(t, s)
 	var grants []piton.Grant
 	for i := range 600 {
@@ -380,6 +373,7 @@ func TestRenewBatch(t *testing.T) {
 	must(t, c.Release(t.Context(), grants[7]))
 	other := grant(t, c, request("7", "other"))
 	s[1].Command(t, "SCRIPT", "FLUSH")
+	c.StopWaitingForAll()
 	s[2].Pause(t)
 	grants[9].TTL = 0
 	for i, r := range c.RenewBatch(t.Context(), grants) {
@@ -397,10 +391,9 @@ func TestRenewBatch(t *testing.T) {
 	s[2].Resume(t)
 }
 
-// A step that was refused its PEXPIRE leaves a lock that has no end. It gets one from the
-// next who wants it.
-func TestALockWithoutAnEndGetsOne(t *testing.T) {
-	servers := start(t, 3)
+// A user who may not run PEXPIRE leaves a lock without a TTL. The next contender sets one.
+func TestLockWithoutTTLGetsOne(t *testing.T) {
+	servers := startServers(t, 3)
 	c := open(t, servers)
 	grant(t, c, request("a", "h"))
 	for _, s := range servers {

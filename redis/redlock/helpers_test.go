@@ -13,8 +13,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// timeout bounds waits for events that must happen. It is reached only when a test fails.
+const timeout = time.Minute
+
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{}) // of dials in vain
+	redis.SetLogger(silent{}) // it logs every failed dial
 	os.Exit(servertest.Main(m))
 }
 
@@ -22,7 +25,7 @@ type silent struct{}
 
 func (silent) Printf(context.Context, string, ...any) {}
 
-func start(tb testing.TB, n int) []*servertest.Redis {
+func startServers(tb testing.TB, n int) []*servertest.Redis {
 	tb.Helper()
 	var servers []*servertest.Redis
 	for range n {
@@ -31,7 +34,7 @@ func start(tb testing.TB, n int) []*servertest.Redis {
 	return servers
 }
 
-// process is a coordinator with connections of its own, as a process has it.
+// process is a coordinator that owns its connections.
 type process struct {
 	*redlock.Coordinator
 	clients []redis.UniversalClient
@@ -45,7 +48,15 @@ func (p process) Close() error {
 	return errors.Join(errs...)
 }
 
-func connect(servers []*servertest.Redis) (process, error) { return connectAs(servers, "", "") }
+// connect returns a coordinator that waits for all servers, so that tests can inspect each of them
+// after a call. Use StopWaitingForAll before stopping a server.
+func connect(servers []*servertest.Redis) (process, error) {
+	p, err := connectAs(servers, "", "")
+	if err == nil {
+		p.WaitForAll()
+	}
+	return p, err
+}
 
 func connectAs(servers []*servertest.Redis, user, password string) (process, error) {
 	var p process
@@ -66,7 +77,7 @@ func open(tb testing.TB, servers []*servertest.Redis) process {
 }
 
 func request(lock, holder string) piton.Request {
-	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: time.Minute}
+	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: 10 * time.Minute}
 }
 
 func grant(tb testing.TB, c piton.Coordinator, r piton.Request) piton.Grant {

@@ -125,7 +125,7 @@ func (c *Coordinator) gather(ctx context.Context, calls []*call, handle func(res
 				return nil
 			}
 			if graceOver == nil {
-				graceOver = time.After(time.Since(start) + stragglerGrace)
+				graceOver = time.After(time.Since(start) + c.grace)
 			}
 		case <-graceOver:
 			markLate(pending)

@@ -26,6 +26,7 @@ const closeTimeout = time.Second
 type Coordinator struct {
 	servers  []*server
 	majority int
+	grace    time.Duration // stragglerGrace, except in tests
 	repairs  repairState
 	releases releaseCounts
 	inFlight taskCounter // calls and repairs
@@ -47,7 +48,7 @@ func New(clients []redis.UniversalClient) (*Coordinator, error) {
 	case n%2 == 0:
 		return nil, fmt.Errorf("redlock: got %d clients, which tolerate no more failures than %d; want an odd number", n, n-1)
 	}
-	c := &Coordinator{majority: n/2 + 1}
+	c := &Coordinator{majority: n/2 + 1, grace: stragglerGrace}
 	for i, client := range clients {
 		switch client.(type) {
 		case nil:

@@ -15,17 +15,17 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-func formatted(tb testing.TB, s *servertest.Redis) bool {
+func isInitialized(tb testing.TB, s *servertest.Redis) bool {
 	tb.Helper()
 	return s.Command(tb, "HEXISTS", "piton:redlock:master", "epoch") == int64(1)
 }
 
-func awaitFormatted(tb testing.TB, s *servertest.Redis) {
+func awaitInitialized(tb testing.TB, s *servertest.Redis) {
 	tb.Helper()
-	servertest.Eventually(tb, 10*time.Second, func() bool { return formatted(tb, s) }, "the server is formatted")
+	servertest.Eventually(tb, timeout, func() bool { return isInitialized(tb, s) }, "the server is initialized")
 }
 
-// restartEmpty is a server that dies and comes back without its memory.
+// restartEmpty restarts a server without its data.
 func restartEmpty(tb testing.TB, s *servertest.Redis) {
 	tb.Helper()
 	s.Command(tb, "FLUSHALL", "SYNC")
@@ -36,22 +36,23 @@ func restartEmpty(tb testing.TB, s *servertest.Redis) {
 	}
 }
 
-// The counter-example to voting at once: a lease on servers 1, 2 and 3; 3 comes back
-// empty, and with 4 and 5, which have not seen the lease, would give a low token. The
-// token is ahead of the clock, so that only what the servers remember can be above it.
-func TestAServerWithoutMemoryDoesNotVote(t *testing.T) {
-	for _, ahead := range []time.Duration{time.Hour, 30 * 24 * time.Hour} { // kept as a clock, and by name
+// A lease is on servers 1, 2 and 3. If server 3 could vote after restarting empty, it would issue a
+// lower token together with 4 and 5. The token is ahead of the clock, so the clock cannot help.
+func TestLongEmptyServerDoesNotVote(t *testing.T) {
+	t.Parallel()
+	for _, ahead := range []time.Duration{time.Hour, 30 * 24 * time.Hour} { // in the logical clock; in the ahead set
 		t.Run(ahead.String(), func(t *testing.T) {
-			s := start(t, 5)
+			s := startServers(t, 5)
 			c, err := connect(s)
 			must(t, err)
 			grant(t, c, request("held", "h"))
+			c.StopWaitingForAll()
 			s[3].Kill(t)
 			s[4].Kill(t)
 			r := request("a", "h1")
 			r.Floor = piton.Token(time.Now().Add(ahead).UnixMilli())
 			a := grant(t, c, r)
-			must(t, c.Close()) // or it would go on asking 4 and 5
+			must(t, c.Close()) // drop the requests queued for 4 and 5
 			s[0].Kill(t)
 			s[1].Kill(t)
 			restartEmpty(t, s[2])
@@ -59,15 +60,15 @@ func TestAServerWithoutMemoryDoesNotVote(t *testing.T) {
 			s[4].Restart(t)
 			other := open(t, s)
 			if g, err := other.Acquire(t.Context(), request("a", "h2")); err == nil || errors.Is(err, piton.ErrHeld) {
-				t.Fatalf("three servers, one of them without memory, gave token %d after %d, %v; want an error", g.Token, a.Token, err)
+				t.Fatalf("three servers, one of them empty, gave token %d after %d, %v; want an error", g.Token, a.Token, err)
 			}
 			s[1].Restart(t)
-			servertest.Eventually(t, 10*time.Second, func() bool {
-				// Who meets the server repairs it; a grant would tell the others more than they know.
+			servertest.Eventually(t, timeout, func() bool {
+				// Trigger the repair with a refused request. A grant would spread the high token.
 				if _, err := other.Acquire(t.Context(), request("held", "h2")); !errors.Is(err, piton.ErrHeld) {
 					t.Fatalf("got %v", err)
 				}
-				return formatted(t, s[2])
+				return isInitialized(t, s[2])
 			}, "a repair")
 			s[1].Kill(t)
 			if b := grant(t, other, request("a", "h2")); b.Token <= a.Token {
@@ -77,8 +78,8 @@ func TestAServerWithoutMemoryDoesNotVote(t *testing.T) {
 	}
 }
 
-// before runs f before the nth script that the client runs, counted from now.
-type before struct {
+// scriptHook runs f before the nth script call.
+type scriptHook struct {
 	n int
 	f func()
 
@@ -86,12 +87,12 @@ type before struct {
 	seen int
 }
 
-func (b *before) DialHook(next redis.DialHook) redis.DialHook { return next }
-func (b *before) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (b *scriptHook) DialHook(next redis.DialHook) redis.DialHook { return next }
+func (b *scriptHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return next
 }
 
-func (b *before) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+func (b *scriptHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		if cmd.Name() == "evalsha" {
 			b.mu.Lock()
@@ -106,28 +107,28 @@ func (b *before) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
-func (b *before) count() int {
+func (b *scriptHook) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.seen
 }
 
-// A server restarts empty between the two phases of an acquisition. Its repair could have read
-// the counters before the token was written; so the acquisition must not count what it has.
-func TestARepairCutsOffWhatIsUnderWay(t *testing.T) {
-	s := start(t, 3)
+// A server restarts empty between the two phases. Its repair may have read the counters before the
+// token was committed, so the acquisition must vote again.
+func TestRepairAbortsAcquireInFlight(t *testing.T) {
+	s := startServers(t, 3)
 	c, other := open(t, s), open(t, s)
-	must(t, c.Release(t.Context(), grant(t, c, request("first", "h")))) // the servers know the scripts
+	must(t, c.Release(t.Context(), grant(t, c, request("first", "h")))) // load the scripts
 	repaired := make(chan struct{})
-	hook := &before{n: 2, f: func() {
+	hook := &scriptHook{n: 2, f: func() {
 		defer close(repaired)
 		restartEmpty(t, s[2])
 		must(t, other.Release(t.Context(), grant(t, other, request("another", "h"))))
-		awaitFormatted(t, s[2])
+		awaitInitialized(t, s[2])
 	}}
 	c.clients[0].AddHook(hook)
 	for _, client := range c.clients[1:] {
-		client.AddHook(&before{n: 2, f: func() { <-repaired }})
+		client.AddHook(&scriptHook{n: 2, f: func() { <-repaired }})
 	}
 	g := grant(t, c, request("a", "h"))
 	if n := hook.count(); n < 4 {
@@ -138,9 +139,8 @@ func TestARepairCutsOffWhatIsUnderWay(t *testing.T) {
 	}
 }
 
-// All clients of a new set of servers find them unformatted at the same time.
-func TestManyFormatAtOnce(t *testing.T) {
-	s := start(t, 3)
+func TestConcurrentFirstUse(t *testing.T) {
+	s := startServers(t, 3)
 	var group sync.WaitGroup
 	for i := range 10 {
 		c := open(t, s)
@@ -153,16 +153,18 @@ func TestManyFormatAtOnce(t *testing.T) {
 	group.Wait()
 }
 
-// A new set of servers is formatted when all are there. Who isn't is named, with what to do.
-func TestTheFirstUseNeedsAllServers(t *testing.T) {
-	s := start(t, 3)
+func TestLongFirstUseNeedsAllServers(t *testing.T) {
+	t.Parallel()
+	s := startServers(t, 3)
 	refused := func(within time.Duration) error {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), within)
 		defer cancel()
-		_, err := open(t, s).Acquire(ctx, request("a", "h"))
+		c := open(t, s)
+		c.StopWaitingForAll()
+		_, err := c.Acquire(ctx, request("a", "h"))
 		wantUnknown(t, err)
-		for _, want := range []string{"server 3 of 3 (" + s[2].Addr() + ")", "the first use of new servers needs all of them: start those"} {
+		for _, want := range []string{"server 3 of 3 (" + s[2].Addr() + ")", "all servers must be reachable on first use; start"} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v; want %q", err, want)
 			}
@@ -175,16 +177,16 @@ func TestTheFirstUseNeedsAllServers(t *testing.T) {
 		return err
 	}
 	s[2].Pause(t)
-	if err := refused(2 * time.Second); !errors.Is(err, context.DeadlineExceeded) { // shorter than what a call may take
+	if err := refused(4 * time.Second); !errors.Is(err, context.DeadlineExceeded) { // before the repair times out
 		t.Errorf("got %v", err)
 	}
 	refused(20 * time.Second)
 	s[2].Resume(t)
 	s[2].Kill(t)
 	refused(20 * time.Second)
-	for _, one := range s[:2] { // who has named a wrong server leaves nothing for ever
+	for _, one := range s[:2] { // a failed first use leaves nothing permanent
 		if left := one.Command(t, "PTTL", "piton:redlock:master"); left.(int64) <= 0 {
-			t.Errorf("the mark of a first use in vain ends in %v ms", left)
+			t.Errorf("master key has PTTL %v after a failed first use", left)
 		}
 	}
 	s[2].Restart(t)
@@ -192,21 +194,21 @@ func TestTheFirstUseNeedsAllServers(t *testing.T) {
 	must(t, c.Release(t.Context(), grant(t, c, request("a", "h"))))
 	for _, one := range s {
 		if left := one.Command(t, "PTTL", "piton:redlock:master"); left.(int64) != -1 {
-			t.Errorf("the mark of a formatted server ends in %v ms", left)
+			t.Errorf("master key has PTTL %v on an initialized server", left)
 		}
 	}
 }
 
-// Nobody knows what two of three knew; a person decides.
-func TestAMajorityWithoutMemory(t *testing.T) {
-	s := start(t, 3)
+func TestMajorityDataLossNeedsOperator(t *testing.T) {
+	t.Parallel()
+	s := startServers(t, 3)
 	c := open(t, s)
 	first := grant(t, c, request("a", "h"))
 	must(t, c.Release(t.Context(), first))
 	s[0].Command(t, "FLUSHALL")
 	s[1].Command(t, "FLUSHALL")
 	_, err := c.Acquire(t.Context(), request("a", "h"))
-	if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "1 of 3 servers have their memory and 2 have none") || !strings.Contains(err.Error(), "DEL piton:redlock:master on every server") {
+	if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "1 of 3 servers have their data and 2 lost it") || !strings.Contains(err.Error(), "DEL piton:redlock:master on every server") {
 		t.Errorf("got %v", err)
 	}
 	for _, one := range s {
@@ -217,32 +219,33 @@ func TestAMajorityWithoutMemory(t *testing.T) {
 	if second.Token <= first.Token {
 		t.Errorf("token %d after %d", second.Token, first.Token)
 	}
-	// Nor is it a new set when the only one that knows anything was repaired itself.
+	// It is not a first use either if the only server with data got it from a repair.
 	s[2].Command(t, "FLUSHALL")
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		must(t, c.Release(t.Context(), grant(t, c, request("another", "h"))))
-		return formatted(t, s[2])
+		return isInitialized(t, s[2])
 	}, "a repair")
+	c.WaitForAll() // until the repair has finished
 	s[2].Command(t, "DEL", "piton:redlock:lock:another")
 	s[0].Command(t, "FLUSHALL")
 	s[1].Command(t, "FLUSHALL")
 	if _, err := c.Acquire(t.Context(), request("a", "h")); err == nil {
-		t.Error("two of three without memory, and a lease")
+		t.Error("got a lease although two of three servers lost their data")
 	}
 }
 
-// While one server at a time dies, hangs or forgets, every lease that is handed out
-// after another has a greater token. The tokens are ahead of all clocks.
-func TestTokensGrowWhileServersForget(t *testing.T) {
+// One server at a time crashes, hangs or loses its data. The tokens are ahead of all clocks.
+func TestLongTokensGrowUnderRandomFaults(t *testing.T) {
+	t.Parallel()
 	for _, ahead := range []time.Duration{time.Hour, 30 * 24 * time.Hour} {
-		t.Run(ahead.String(), func(t *testing.T) { forgetful(t, ahead, rand.Uint64()) })
+		t.Run(ahead.String(), func(t *testing.T) { runRandomFaults(t, ahead, rand.Uint64()) })
 	}
 }
 
-func forgetful(t *testing.T, ahead time.Duration, seed uint64) {
+func runRandomFaults(t *testing.T, ahead time.Duration, seed uint64) {
 	t.Logf("seed %d", seed)
 	faults := rand.New(rand.NewPCG(seed, 0))
-	s := start(t, 5)
+	s := startServers(t, 5)
 	first := open(t, s)
 	r := request("a", "first")
 	r.Floor = piton.Token(time.Now().Add(ahead).UnixMilli())
@@ -255,14 +258,15 @@ func forgetful(t *testing.T, ahead time.Duration, seed uint64) {
 	var group sync.WaitGroup
 	for i := range 4 {
 		c := open(t, s)
+		c.StopWaitingForAll()
 		group.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				mu.Lock()
 				floor := last
 				mu.Unlock()
-				attempt, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+				attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 				r := request("a", fmt.Sprintf("%d/%d", i, n))
-				r.TTL = 200 * time.Millisecond
+				r.TTL = 500 * time.Millisecond
 				g, err := c.Acquire(attempt, r)
 				cancel()
 				if err != nil {
@@ -281,6 +285,8 @@ func forgetful(t *testing.T, ahead time.Duration, seed uint64) {
 			}
 		})
 	}
+	defer group.Wait()
+	defer stop()
 	count := func() int {
 		mu.Lock()
 		defer mu.Unlock()
@@ -299,12 +305,12 @@ func forgetful(t *testing.T, ahead time.Duration, seed uint64) {
 		case 3:
 			one.Pause(t)
 			then := count()
-			servertest.Eventually(t, 20*time.Second, func() bool { return count() > then+3 }, "leases while a server hangs")
+			servertest.Eventually(t, timeout, func() bool { return count() > then+3 }, "leases while a server hangs")
 			one.Resume(t)
 		}
-		awaitFormatted(t, one)
+		awaitInitialized(t, one)
 		then := count()
-		servertest.Eventually(t, 20*time.Second, func() bool { return count() > then+3 }, "leases after a fault")
+		servertest.Eventually(t, timeout, func() bool { return count() > then+3 }, "leases after a fault")
 	}
 	stop()
 	group.Wait()

@@ -15,17 +15,15 @@ import (
 
 const lockA, tokenA = "piton:redlock:lock:a", "piton:redlock:token:a"
 
-func has(tb testing.TB, s *servertest.Redis, g piton.Grant) bool {
+func hasGrant(tb testing.TB, s *servertest.Redis, g piton.Grant) bool {
 	tb.Helper()
 	return s.Command(tb, "HGET", "piton:redlock:lock:"+g.Lock, "token") == fmt.Sprint(int64(g.Token)) &&
 		s.Command(tb, "HGET", "piton:redlock:lock:"+g.Lock, "holder") == g.Holder
 }
 
-// renew renews the lease. One server that is slow, when another has nothing of the
-// lease, makes that unknown; then again.
 func renew(tb testing.TB, c piton.Coordinator, g piton.Grant) {
 	tb.Helper()
-	servertest.Eventually(tb, 10*time.Second, func() bool {
+	servertest.Eventually(tb, timeout, func() bool { // a slow server can leave the outcome unknown
 		again, err := c.Renew(tb.Context(), g)
 		if errors.Is(err, piton.ErrLost) || err == nil && again != g {
 			tb.Fatalf("renewed as %+v, %v; want %+v", again, err, g)
@@ -37,24 +35,24 @@ func renew(tb testing.TB, c piton.Coordinator, g piton.Grant) {
 // renewUntil renews the lease until the server has it.
 func renewUntil(tb testing.TB, c piton.Coordinator, g piton.Grant, s *servertest.Redis) {
 	tb.Helper()
-	servertest.Eventually(tb, 10*time.Second, func() bool {
+	servertest.Eventually(tb, timeout, func() bool {
 		renew(tb, c, g)
-		return has(tb, s, g)
+		return hasGrant(tb, s, g)
 	}, "the server has the lease again")
 }
 
-// pipelines runs a function at each pipeline that renews or writes back.
-type pipelines struct {
+// pipelineHook intercepts renew and restore pipelines.
+type pipelineHook struct {
 	beforeRestore, afterRenew func()
 
 	mu       sync.Mutex
 	restores int
 }
 
-func (p *pipelines) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (p *pipelines) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+func (p *pipelineHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (p *pipelineHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
 
-func (p *pipelines) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (p *pipelineHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(ctx context.Context, commands []redis.Cmder) error {
 		const keys, renewed, restored = 4, 3, 5 // arguments of the scripts
 		arguments := len(commands[0].Args()) - keys - len([]string{"evalsha", "hash", "number of keys"})
@@ -75,8 +73,8 @@ func (p *pipelines) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pr
 	}
 }
 
-// loaded makes the servers know the scripts of renewals, so that each is one pipeline.
-func loaded(tb testing.TB, c process, s []*servertest.Redis) {
+// loadScripts caches the renew and restore scripts on all servers, so each call is one pipeline.
+func loadScripts(tb testing.TB, c process, s []*servertest.Redis) {
 	tb.Helper()
 	g := grant(tb, c, request("loaded", "h"))
 	for _, one := range s {
@@ -86,13 +84,13 @@ func loaded(tb testing.TB, c process, s []*servertest.Redis) {
 	must(tb, c.Release(tb.Context(), g))
 }
 
-// All servers come back empty, one after the other, and nobody but the holder is there
-// to repair them. The lease is on each of them again, and is held by a majority all the time.
-func TestALeaseOutlivesItsServers(t *testing.T) {
-	s := start(t, 3)
+// The servers restart empty one at a time. Renewals alone must repair them and restore the lease.
+func TestLongLeaseSurvivesRollingRestart(t *testing.T) {
+	t.Parallel()
+	s := startServers(t, 3)
 	c := open(t, s)
 	r := request("a", "h")
-	r.Floor = piton.Token(time.Now().Add(time.Hour).UnixMilli()) // only a memory can know it
+	r.Floor = piton.Token(time.Now().Add(time.Hour).UnixMilli()) // cannot be derived from the clock
 	g := grant(t, c, r)
 	for _, one := range s {
 		restartEmpty(t, one)
@@ -111,7 +109,7 @@ func TestALeaseOutlivesItsServers(t *testing.T) {
 		_, err := other.Acquire(t.Context(), request("a", "other"))
 		var held *piton.HeldError
 		if !errors.As(err, &held) || held.Token != g.Token || held.Owner != "owner of h" {
-			t.Errorf("another one: %v", err)
+			t.Errorf("contender: %v", err)
 		}
 	}
 	must(t, c.Release(t.Context(), g))
@@ -120,10 +118,9 @@ func TestALeaseOutlivesItsServers(t *testing.T) {
 	}
 }
 
-// A holder that asks again gets its token only from servers whose acknowledgement
-// counted. What was written back is none.
-func TestWhatIsWrittenBackIsNoAcknowledgement(t *testing.T) {
-	s := start(t, 3)
+// A repeated Acquire must not recover its old token from restored entries.
+func TestRestoreIsNotACommit(t *testing.T) {
+	s := startServers(t, 3)
 	c := open(t, s)
 	g := grant(t, c, request("a", "h"))
 	for _, one := range s[:2] {
@@ -138,20 +135,19 @@ func TestWhatIsWrittenBackIsNoAcknowledgement(t *testing.T) {
 	must(t, err, c.Release(t.Context(), again))
 }
 
-// A lease that a majority does not know is lost, and its renewal writes nothing.
-func TestARenewalInVainWritesNothing(t *testing.T) {
+func TestFailedRenewalRestoresNothing(t *testing.T) {
 	for _, left := range []int{0, 1} {
 		t.Run(fmt.Sprint("on ", left), func(t *testing.T) {
-			s := start(t, 3)
+			s := startServers(t, 3)
 			c, err := connect(s)
 			must(t, err)
-			loaded(t, c, s)
+			loadScripts(t, c, s)
 			g := grant(t, c, request("a", "h"))
 			for _, one := range s[left:] {
-				servertest.Eventually(t, 10*time.Second, func() bool { return has(t, one, g) }, "all have it")
+				servertest.Eventually(t, timeout, func() bool { return hasGrant(t, one, g) }, "all have it")
 				one.Command(t, "DEL", lockA)
 			}
-			servertest.Eventually(t, 10*time.Second, func() bool {
+			servertest.Eventually(t, timeout, func() bool {
 				_, err = c.Renew(t.Context(), g)
 				return errors.Is(err, piton.ErrLost)
 			}, "a loss")
@@ -165,38 +161,38 @@ func TestARenewalInVainWritesNothing(t *testing.T) {
 	}
 }
 
-// lacking is a lease on the first two of three servers, and a hook at the third.
-func lacking(t *testing.T, ttl time.Duration, hook *pipelines) ([]*servertest.Redis, process, piton.Grant) {
-	s := start(t, 3)
+// grantMissingOnThird returns a lease that only the first two of three servers have, and installs
+// hook on the third.
+func grantMissingOnThird(t *testing.T, ttl time.Duration, hook *pipelineHook) ([]*servertest.Redis, process, piton.Grant) {
+	s := startServers(t, 3)
 	c, err := connect(s)
 	must(t, err)
-	loaded(t, c, s)
+	loadScripts(t, c, s)
 	r := request("a", "h")
 	r.TTL = ttl
 	g := grant(t, c, r)
-	servertest.Eventually(t, 10*time.Second, func() bool { return has(t, s[2], g) }, "all have it")
+	servertest.Eventually(t, timeout, func() bool { return hasGrant(t, s[2], g) }, "all have it")
 	s[2].Command(t, "DEL", lockA)
+	c.StopWaitingForAll() // the hook may block
 	c.clients[2].AddHook(hook)
 	return s, c, g
 }
 
-// Whoever gets the lock on a server between the answer and the writing back keeps it.
-func TestWritingBackSparesOthers(t *testing.T) {
-	var hook pipelines
-	s, c, g := lacking(t, time.Minute, &hook)
+func TestRestoreKeepsOtherHolder(t *testing.T) {
+	var hook pipelineHook
+	s, c, g := grantMissingOnThird(t, time.Minute, &hook)
 	hook.beforeRestore = func() { s[2].Command(t, "HSET", lockA, "holder", "other", "attempt", "1", "owner", "") }
 	renew(t, c, g)
-	servertest.Eventually(t, 10*time.Second, func() bool { return s[2].Command(t, "EXISTS", lockA) == int64(1) }, "the other one")
+	servertest.Eventually(t, timeout, func() bool { return s[2].Command(t, "EXISTS", lockA) == int64(1) }, "the other one")
 	must(t, c.Close())
 	if got := fmt.Sprint(s[2].Command(t, "HGETALL", lockA)); got != "[holder other attempt 1 owner ]" {
 		t.Errorf("the other one's entry is %v", got)
 	}
 }
 
-// A server that has lost its memory between the answer and the writing back does not vote.
-func TestWritingBackNeedsAMemory(t *testing.T) {
-	var hook pipelines
-	s, c, g := lacking(t, time.Minute, &hook)
+func TestRestoreSkipsUninitializedServer(t *testing.T) {
+	var hook pipelineHook
+	s, c, g := grantMissingOnThird(t, time.Minute, &hook)
 	flushed := make(chan struct{})
 	hook.beforeRestore = sync.OnceFunc(func() {
 		s[2].Command(t, "FLUSHALL")
@@ -210,17 +206,17 @@ func TestWritingBackNeedsAMemory(t *testing.T) {
 	}
 }
 
-// What arrives when the confirmed time is over does nothing.
-func TestWritingBackTooLate(t *testing.T) {
+func TestLongRestoreAfterDeadlineIsIgnored(t *testing.T) {
+	t.Parallel()
 	begun, over := make(chan struct{}), make(chan struct{})
-	hook := pipelines{beforeRestore: sync.OnceFunc(func() {
+	hook := pipelineHook{beforeRestore: sync.OnceFunc(func() {
 		close(begun)
 		<-over
 	})}
-	s, c, g := lacking(t, time.Second, &hook)
+	s, c, g := grantMissingOnThird(t, 4*time.Second, &hook) // below the call timeout, so the restore is still sent
 	renew(t, c, g)
 	<-begun
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		return s[0].Command(t, "EXISTS", lockA) == int64(0) && s[1].Command(t, "EXISTS", lockA) == int64(0)
 	}, "the end of the lease")
 	close(over)
@@ -230,11 +226,9 @@ func TestWritingBackTooLate(t *testing.T) {
 	}
 }
 
-// A lease is released while its renewal still waits for a server. That server's answer
-// comes to nothing.
-func TestAReleaseDuringARenewal(t *testing.T) {
-	var hook pipelines
-	s, c, g := lacking(t, time.Minute, &hook)
+func TestReleaseDuringRenewalCancelsRestore(t *testing.T) {
+	var hook pipelineHook
+	s, c, g := grantMissingOnThird(t, time.Minute, &hook)
 	released := make(chan struct{})
 	hook.afterRenew = func() { <-released }
 	renew(t, c, g)
@@ -246,16 +240,15 @@ func TestAReleaseDuringARenewal(t *testing.T) {
 	}
 }
 
-// A server that answers when the renewal has long returned gets its entry, too.
-func TestALateAnswerIsWrittenBack(t *testing.T) {
-	var hook pipelines
-	s, c, g := lacking(t, time.Minute, &hook)
+func TestLateResponseTriggersRestore(t *testing.T) {
+	var hook pipelineHook
+	s, c, g := grantMissingOnThird(t, time.Minute, &hook)
 	renewed := make(chan struct{})
 	hook.afterRenew = func() { <-renewed }
 	s[2].Command(t, "DEL", tokenA)
 	renew(t, c, g)
 	close(renewed)
-	servertest.Eventually(t, 10*time.Second, func() bool { return has(t, s[2], g) }, "the server has the lease again")
+	servertest.Eventually(t, timeout, func() bool { return hasGrant(t, s[2], g) }, "the server has the lease again")
 	if counter := s[2].Command(t, "GET", tokenA); counter != fmt.Sprint(int64(g.Token)) {
 		t.Errorf("the counter is %v, and the token %d", counter, g.Token)
 	}

@@ -14,50 +14,49 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// flushing forgets the scripts in the middle of the first pipeline, and records how many
-// calls each pipeline had.
-type flushing struct {
-	flush func(ctx context.Context) error
-	then  error // breaks the later pipelines, may be nil
-	sizes []int
+// flushHook flushes the script cache halfway through the first pipeline and records the size of
+// each pipeline.
+type flushHook struct {
+	flush    func(ctx context.Context) error
+	laterErr error // if set, later pipelines fail with it
+	sizes    []int
 }
 
-func (f *flushing) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (f *flushing) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+func (f *flushHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (f *flushHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
 
-func (f *flushing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (f *flushHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(ctx context.Context, commands []redis.Cmder) error {
 		if name := commands[0].Name(); name != "evalsha" && name != "eval" {
-			return next(ctx, commands) // the greeting of a connection
+			return next(ctx, commands) // connection handshake
 		}
 		f.sizes = append(f.sizes, len(commands))
 		switch half := len(commands) / 2; {
 		case len(f.sizes) == 1:
 			return errors.Join(next(ctx, commands[:half]), f.flush(ctx), next(ctx, commands[half:]))
-		case f.then != nil:
+		case f.laterErr != nil:
 			for _, command := range commands {
-				command.SetErr(f.then)
+				command.SetErr(f.laterErr)
 			}
-			return f.then
+			return f.laterErr
 		}
 		return next(ctx, commands)
 	}
 }
 
-// Only what was refused is sent again.
-func TestAScriptIsLostWithinABatch(t *testing.T) {
+func TestBatchResendsOnlyUncachedCalls(t *testing.T) {
 	addr := servertest.StartRedis(t).Addr()
 	admin := redis.NewClient(&redis.Options{Addr: addr})
 	t.Cleanup(func() { _ = admin.Close() })
 	broken := errors.New("connection broken on purpose")
-	for name, then := range map[string]error{"sent again": nil, "not even that": broken} {
+	for name, laterErr := range map[string]error{"resend succeeds": nil, "resend fails": broken} {
 		client := redis.NewClient(&redis.Options{Addr: addr})
 		t.Cleanup(func() { _ = client.Close() })
 		count := New("return {redis.call('INCRBY', KEYS[1], ARGV[1])}")
 		if _, err := count.Run(t.Context(), client, []string{"known"}, 1); err != nil {
 			t.Fatal(err)
 		}
-		hook := &flushing{flush: func(ctx context.Context) error { return admin.ScriptFlush(ctx).Err() }, then: then}
+		hook := &flushHook{flush: func(ctx context.Context) error { return admin.ScriptFlush(ctx).Err() }, laterErr: laterErr}
 		client.AddHook(hook)
 		var calls []Call
 		for n := range 250 {
@@ -69,7 +68,7 @@ func TestAScriptIsLostWithinABatch(t *testing.T) {
 		}
 		for n, r := range replies {
 			switch {
-			case n >= 125 && then != nil:
+			case n >= 125 && laterErr != nil:
 				if !errors.Is(r.Err, broken) {
 					t.Fatalf("%s: call %d: %v; want the connection's error", name, n, r.Err)
 				}

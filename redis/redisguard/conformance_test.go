@@ -17,48 +17,36 @@ import (
 	"github.com/redis/rueidis"
 )
 
-func TestLaws(t *testing.T) {
+func TestConformance(t *testing.T) {
+	runConformance(t, redis.UniversalOptions{Addrs: []string{servertest.StartRedis(t).Addr()}})
+}
+
+func TestConformanceWithDocumentedACL(t *testing.T) {
 	server := servertest.StartRedis(t)
-	laws(t, func(user, password string) redis.UniversalClient {
-		return redis.NewClient(&redis.Options{Addr: server.Addr(), Username: user, Password: password, ContextTimeoutEnabled: true})
-	}, rueidis.ClientOption{InitAddress: []string{server.Addr()}})
+	o := redis.UniversalOptions{Addrs: []string{server.Addr()}}
+	o.Username, o.Password = server.FewRights(t)
+	runConformance(t, o)
 }
 
-func TestLawsOnACluster(t *testing.T) {
-	c := servertest.StartRedisCluster(t)
-	laws(t, func(user, password string) redis.UniversalClient {
-		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Username: user, Password: password, ContextTimeoutEnabled: true})
-	}, rueidis.ClientOption{InitAddress: c.Addrs()})
+// The Cluster is tested with the documented ACL rule, which has commands that only it needs.
+func TestLongConformanceOnCluster(t *testing.T) {
+	cluster := startCluster(t)
+	o := redis.UniversalOptions{Addrs: cluster.Addrs()}
+	for _, node := range cluster.Nodes() {
+		o.Username, o.Password = node.FewRights(t)
+	}
+	runConformance(t, o)
 }
 
-// The user has the rights that the documentation says, and no others.
-func TestLawsWithFewRights(t *testing.T) {
-	t.Run("one server", func(t *testing.T) {
-		server := servertest.StartRedis(t)
-		user, password := server.FewRights(t)
-		laws(t, func(user, password string) redis.UniversalClient {
-			return redis.NewClient(&redis.Options{Addr: server.Addr(), Username: user, Password: password, ContextTimeoutEnabled: true})
-		}, rueidis.ClientOption{InitAddress: []string{server.Addr()}, Username: user, Password: password})
-	})
-	t.Run("a Cluster", func(t *testing.T) {
-		c := servertest.StartRedisCluster(t)
-		var user, password string
-		for _, node := range c.Nodes() {
-			user, password = node.FewRights(t)
-		}
-		laws(t, func(user, password string) redis.UniversalClient {
-			return redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), Username: user, Password: password, ContextTimeoutEnabled: true})
-		}, rueidis.ClientOption{InitAddress: c.Addrs(), Username: user, Password: password})
-	})
-}
-
-// laws runs them as the user of option.
-func laws(t *testing.T, open func(user, password string) redis.UniversalClient, option rueidis.ClientOption) {
-	admin := open("", "")
+// runConformance runs the suite with each client library.
+func runConformance(t *testing.T, o redis.UniversalOptions) {
+	o.ContextTimeoutEnabled = true
+	option := rueidis.ClientOption{InitAddress: o.Addrs, Username: o.Username, Password: o.Password}
+	admin := redis.NewUniversalClient(&redis.UniversalOptions{Addrs: o.Addrs})
 	t.Cleanup(func() { must(t, admin.Close()) })
 	for name, connect := range map[string]func() (*store, error){
 		"go-redis": func() (*store, error) {
-			c := open(option.Username, option.Password)
+			c := redis.NewUniversalClient(&o)
 			guard, err := redisguard.New(c)
 			inUse := func() int { stats := c.PoolStats(); return int(stats.TotalConns - stats.IdleConns) }
 			return &store{Guard: guard, close: c.Close, inUse: inUse}, err
@@ -82,7 +70,7 @@ func laws(t *testing.T, open func(user, password string) redis.UniversalClient, 
 	}
 }
 
-// marks counts the keys of Piton's own, without the data.
+// marks counts the high-water marks of locks that start with prefix.
 func marks(ctx context.Context, admin redis.UniversalClient, prefix string) (int, error) {
 	var n atomic.Int64
 	count := func(ctx context.Context, r *redis.Client) error {
@@ -104,8 +92,7 @@ func marks(ctx context.Context, admin redis.UniversalClient, prefix string) (int
 	return int(n.Load()), err
 }
 
-// store is a guard as the laws want to use it. Each write of Redis is a transaction of its
-// own, so that a transaction collects its writes.
+// store adapts a Guard to guardtest.Store. Its transactions buffer writes until Commit.
 type store struct {
 	*redisguard.Guard
 	close func() error
@@ -118,10 +105,10 @@ func (s *store) Begin(ctx context.Context, f piton.Fence) (guardtest.Tx, error) 
 	if _, err := s.Do(ctx, f); err != nil {
 		return nil, err
 	}
-	return &lawTx{store: s, fence: f, writes: map[string]int64{}}, nil
+	return &bufferedTx{store: s, fence: f, writes: map[string]int64{}}, nil
 }
 
-type lawTx struct {
+type bufferedTx struct {
 	store *store
 	fence piton.Fence
 
@@ -130,9 +117,9 @@ type lawTx struct {
 	ended  bool
 }
 
-func (t *lawTx) key(key string) string { return t.store.Key(t.fence.Lock, key) }
+func (t *bufferedTx) key(key string) string { return t.store.Key(t.fence.Lock, key) }
 
-func (t *lawTx) Read(ctx context.Context, key string) (int64, error) {
+func (t *bufferedTx) Read(ctx context.Context, key string) (int64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if value, ok := t.writes[key]; ok {
@@ -145,14 +132,14 @@ func (t *lawTx) Read(ctx context.Context, key string) (int64, error) {
 	return strconv.ParseInt(replies[0].(string), 10, 64)
 }
 
-func (t *lawTx) Write(_ context.Context, key string, value int64) error {
+func (t *bufferedTx) Write(_ context.Context, key string, value int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.writes[key] = value
 	return nil
 }
 
-func (t *lawTx) Commit(ctx context.Context) error {
+func (t *bufferedTx) Commit(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended {
@@ -167,7 +154,7 @@ func (t *lawTx) Commit(ctx context.Context) error {
 	return err
 }
 
-func (t *lawTx) Rollback(context.Context) error {
+func (t *bufferedTx) Rollback(context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ended = true

@@ -15,23 +15,22 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// An older holder's write and a newer one's seal meet ten thousand times. What the newer
-// one reads after its seal stays as it is.
-func TestAWriteRacesWithASeal(t *testing.T) {
+// What the new holder reads after its seal must not change, whichever of the two wins the race.
+func TestLongWriteRacesWithSeal(t *testing.T) {
 	addr := servertest.StartRedis(t).Addr()
 	const workers, rounds = 4, 2500
 	var written, refused [workers]int
 	var wg sync.WaitGroup
 	for w := range workers {
-		a, b := on(t, addr), byRueidis(t, addr)
+		a, b := openGoRedis(t, addr), openRueidis(t, addr)
 		wg.Go(func() {
 			lock := "race " + strconv.Itoa(w)
 			for round := range rounds {
-				old, young := fence(lock, piton.Token(2*round+1)), fence(lock, piton.Token(2*round+2))
+				old, newer := fence(lock, piton.Token(2*round+1)), fence(lock, piton.Token(2*round+2))
 				if round%2 == 1 {
 					a, b = b, a
 				}
-				ok, err := raceOnce(t, a, b, old, young)
+				ok, err := raceOnce(t, a, b, old, newer)
 				if err != nil {
 					t.Errorf("round %d: %v", round, err)
 					return
@@ -53,7 +52,7 @@ func TestAWriteRacesWithASeal(t *testing.T) {
 	}
 }
 
-func raceOnce(t *testing.T, a, b *redisguard.Guard, old, young piton.Fence) (written bool, err error) {
+func raceOnce(t *testing.T, a, b *redisguard.Guard, old, newer piton.Fence) (written bool, err error) {
 	key, value := a.Key(old.Lock, "value"), old.String()
 	if err := a.Seal(t.Context(), old); err != nil {
 		return false, err
@@ -63,10 +62,10 @@ func raceOnce(t *testing.T, a, b *redisguard.Guard, old, young piton.Fence) (wri
 		_, err := a.Do(t.Context(), old, cmd("SET", key, value))
 		ended <- err
 	}()
-	if err := b.Seal(t.Context(), young); err != nil {
+	if err := b.Seal(t.Context(), newer); err != nil {
 		return false, err
 	}
-	before, err := b.Do(t.Context(), young, cmd("GET", key))
+	before, err := b.Do(t.Context(), newer, cmd("GET", key))
 	if err != nil {
 		return false, err
 	}
@@ -75,7 +74,7 @@ func raceOnce(t *testing.T, a, b *redisguard.Guard, old, young piton.Fence) (wri
 		return false, err
 	}
 	written = err == nil
-	after, err := b.Do(t.Context(), young, cmd("GETDEL", key))
+	after, err := b.Do(t.Context(), newer, cmd("GETDEL", key))
 	switch {
 	case err != nil:
 		return false, err
@@ -87,32 +86,31 @@ func raceOnce(t *testing.T, a, b *redisguard.Guard, old, young piton.Fence) (wri
 	return written, nil
 }
 
-// A server that has forgotten everything refuses all earlier holders.
-func TestAServerForgetsEverything(t *testing.T) {
+func TestDataLossRejectsEarlierHolders(t *testing.T) {
 	for name, forget := range map[string]func(*servertest.Redis){
 		"flush":   func(s *servertest.Redis) { s.Command(t, "FLUSHALL") },
 		"restart": func(s *servertest.Redis) { s.Kill(t); s.Restart(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := servertest.StartRedis(t, "--appendonly", "no")
-			g, ctx := on(t, server.Addr()), t.Context()
-			old, young, key := fence("a", 1), fence("a", 2), g.Key("a", "x")
-			must(t, g.Seal(ctx, old), g.Seal(ctx, young))
-			_, err := g.DoOnce(ctx, young, "1", cmd("SET", key, "1"))
+			g, ctx := openGoRedis(t, server.Addr()), t.Context()
+			old, newer, key := fence("a", 1), fence("a", 2), g.Key("a", "x")
+			must(t, g.Seal(ctx, old), g.Seal(ctx, newer))
+			_, err := g.DoOnce(ctx, newer, "1", cmd("SET", key, "1"))
 			must(t, err)
 			forget(server)
-			servertest.Eventually(t, 10*time.Second, func() bool {
+			servertest.Eventually(t, timeout, func() bool {
 				_, ok, err := g.Mark(ctx, "a")
 				return !ok && err == nil
 			}, "server without a mark")
-			for _, f := range []piton.Fence{old, young} {
+			for _, f := range []piton.Fence{old, newer} {
 				_, err := g.DoOnce(ctx, f, "1", cmd("SET", key, "late"))
 				wantNotSealed(t, err)
 				wantOutcome(t, g, f, "1", redisguard.Undecided)
 			}
-			// Not detected: nothing says that this one is older than who was there.
+			// Without a mark, the server cannot tell that this fence is stale.
 			must(t, g.Seal(ctx, old))
-			// The next holder is above both, as every lease's token grows.
+			// The next seal restores the protection.
 			next := fence("a", 3)
 			must(t, g.Seal(ctx, next))
 			do(t, g, next, cmd("SET", key, "next"))
@@ -122,44 +120,45 @@ func TestAServerForgetsEverything(t *testing.T) {
 	}
 }
 
-// A failover that loses an acknowledged seal sets marks and data back together.
-func TestAFailoverLosesASeal(t *testing.T) {
+// Marks and data are rolled back together.
+func TestLongFailoverLosesSeal(t *testing.T) {
+	t.Parallel()
 	s := servertest.StartRedisSentinel(t)
 	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: s.Name, SentinelAddrs: s.Addrs(), ContextTimeoutEnabled: true})
 	t.Cleanup(func() { must(t, client.Close()) })
 	g, err := redisguard.New(client)
 	must(t, err)
-	ctx, old, young := t.Context(), fence("a", 1), fence("a", 2)
+	ctx, old, newer := t.Context(), fence("a", 1), fence("a", 2)
 	key := g.Key("a", "x")
 	must(t, g.Seal(ctx, old))
 	do(t, g, old, cmd("SET", key, "kept"))
 	s.LoseWrites(t, func() {
-		must(t, g.Seal(ctx, young))
-		do(t, g, young, cmd("SET", key, "lost"))
+		must(t, g.Seal(ctx, newer))
+		do(t, g, newer, cmd("SET", key, "lost"))
 	})
-	servertest.Eventually(t, 30*time.Second, func() bool {
+	servertest.Eventually(t, timeout, func() bool {
 		_, _, err := g.Mark(ctx, "a")
 		return err == nil
-	}, "answer of the new primary")
-	_, err = g.Do(ctx, young, cmd("SET", key, "on top of what is lost"))
-	wantNotSealed(t, err) // so it notices, and has to begin again
+	}, "a response of the new primary")
+	_, err = g.Do(ctx, newer, cmd("SET", key, "on top of what is lost"))
+	wantNotSealed(t, err)
 	if got := do(t, g, old, cmd("GET", key))[0]; got != "kept" {
-		t.Errorf("the value is %v", got) // the older holder is the newest that is known: documented
+		t.Errorf("the value is %v", got) // as documented, the older holder is admitted again
 	}
-	must(t, g.Seal(ctx, young))
+	must(t, g.Seal(ctx, newer))
 	_, err = g.Do(ctx, old, cmd("SET", key, "late"))
-	wantStale(t, err, old, young)
+	wantStale(t, err, old, newer)
 }
 
-// A replica may be behind, so that it is not asked, not even by commands that only read.
-func TestAReplicaIsRefused(t *testing.T) {
+// A replica may be behind, so even read-only commands must fail there.
+func TestReplicaIsRejected(t *testing.T) {
 	pair := servertest.StartRedisPair(t)
-	primary, f := on(t, pair.Primary.Addr()), fence("a", 1)
+	primary, f := openGoRedis(t, pair.Primary.Addr()), fence("a", 1)
 	key := primary.Key("a", "x")
 	must(t, primary.Seal(t.Context(), f))
 	do(t, primary, f, cmd("SET", key, "1"))
-	servertest.Eventually(t, 10*time.Second, func() bool { return pair.Replica.Command(t, "GET", key) == "1" }, "replication")
-	for name, g := range map[string]*redisguard.Guard{"go-redis": on(t, pair.Replica.Addr()), "rueidis": byRueidis(t, pair.Replica.Addr())} {
+	servertest.Eventually(t, timeout, func() bool { return pair.Replica.Command(t, "GET", key) == "1" }, "replication")
+	for name, g := range map[string]*redisguard.Guard{"go-redis": openGoRedis(t, pair.Replica.Addr()), "rueidis": openRueidis(t, pair.Replica.Addr())} {
 		_, err := g.Do(t.Context(), f, cmd("GET", key))
 		_, writeErr := g.Do(t.Context(), f, cmd("SET", key, "2"))
 		_, scriptErr := g.Script("return redis.call('GET', KEYS[1])").Run(t.Context(), f, []string{key})
@@ -171,10 +170,9 @@ func TestAReplicaIsRefused(t *testing.T) {
 	}
 }
 
-// A full server that evicts nothing refuses what needs memory, and not halfway.
-func TestAFullServer(t *testing.T) {
+func TestServerOutOfMemory(t *testing.T) {
 	server := servertest.StartRedis(t)
-	g, f := on(t, server.Addr()), fence("a", 1)
+	g, f := openGoRedis(t, server.Addr()), fence("a", 1)
 	key := g.Key("a", "x")
 	must(t, g.Seal(t.Context(), f))
 	do(t, g, f, cmd("SET", key, "1"))
@@ -191,10 +189,9 @@ func TestAFullServer(t *testing.T) {
 	}
 }
 
-// Marks stay for ever, or for as long as they are told.
 func TestRetention(t *testing.T) {
 	server := servertest.SharedRedis(t)
-	g, f := on(t, server.Addr()), fence("retention", 1)
+	g, f := openGoRedis(t, server.Addr()), fence("retention", 1)
 	mark := "piton:{retention}:mark"
 	left := func() time.Duration {
 		ms, _ := server.Command(t, "PTTL", mark).(int64)
@@ -218,14 +215,14 @@ func TestRetention(t *testing.T) {
 	do(t, g, f)
 	want("after a write of a guard that keeps marks", -time.Millisecond)
 	server.Command(t, "PEXPIRE", mark, "1")
-	servertest.Eventually(t, 10*time.Second, func() bool { return server.Command(t, "EXISTS", mark) == int64(0) }, "end of the mark")
+	servertest.Eventually(t, timeout, func() bool { return server.Command(t, "EXISTS", mark) == int64(0) }, "end of the mark")
 	_, err := g.Do(t.Context(), f)
 	wantNotSealed(t, err)
 }
 
 func TestCheckWarns(t *testing.T) {
 	server := servertest.StartRedis(t)
-	for name, g := range map[string]*redisguard.Guard{"go-redis": on(t, server.Addr()), "rueidis": byRueidis(t, server.Addr())} {
+	for name, g := range map[string]*redisguard.Guard{"go-redis": openGoRedis(t, server.Addr()), "rueidis": openRueidis(t, server.Addr())} {
 		check := func(policy string, retention time.Duration, want ...string) {
 			t.Helper()
 			server.Command(t, "CONFIG", "SET", "maxmemory-policy", policy)

@@ -11,48 +11,46 @@ import (
 	"github.com/pitonlock/piton/redis/redlock"
 )
 
-func TestLawsOnThreeServers(t *testing.T) {
-	servers := start(t, 3)
-	laws(t, servers, servers, "", "")
+func TestConformance(t *testing.T) {
+	servers := startServers(t, 3)
+	runConformance(t, servers, servers, "", "")
 }
 
-func TestLawsOnFiveServers(t *testing.T) {
-	servers := start(t, 5)
-	laws(t, servers, servers, "", "")
+func TestLongConformanceOnFiveServers(t *testing.T) {
+	servers := startServers(t, 5)
+	runConformance(t, servers, servers, "", "")
 }
 
-// The user has the rights that the documentation says, and no others.
-func TestLawsWithFewRights(t *testing.T) {
-	servers := start(t, 3)
+func TestLongConformanceWithDocumentedACL(t *testing.T) {
+	servers := startServers(t, 3)
 	var user, password string
 	for _, s := range servers {
 		user, password = s.FewRights(t)
 	}
-	laws(t, servers, servers, user, password)
+	runConformance(t, servers, servers, user, password)
 }
 
-// Of five servers two may be dead, or frozen.
-func TestLawsWithADeadAndAFrozenServer(t *testing.T) {
-	servers := start(t, 5)
+func TestLongConformanceWithMinorityDown(t *testing.T) {
+	servers := startServers(t, 5)
 	c := open(t, servers)
-	must(t, c.Release(t.Context(), grant(t, c, request("first", "h")))) // formatted while all were there
+	must(t, c.Release(t.Context(), grant(t, c, request("first", "h")))) // the first use needs all servers
 	servers[1].Kill(t)
 	servers[3].Pause(t)
 	t.Cleanup(func() { servers[3].Resume(t) })
-	laws(t, servers, []*servertest.Redis{servers[0], servers[2], servers[4]}, "", "")
+	runConformance(t, servers, []*servertest.Redis{servers[0], servers[2], servers[4]}, "", "")
 }
 
-func laws(t *testing.T, servers, living []*servertest.Redis, user, password string) {
-	admin := open(t, living)
+func runConformance(t *testing.T, servers, healthy []*servertest.Redis, user, password string) {
+	admin := open(t, healthy)
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return connectAs(servers, user, password) },
 		Wipe: func(ctx context.Context) error {
 			for _, client := range admin.clients {
-				if len(living) == len(servers) {
+				if len(healthy) == len(servers) {
 					must(t, client.FlushAll(ctx).Err())
 					continue
 				}
-				// Three of five that know nothing would need an operator.
+				// Keep the master keys: without them, recovery would need an operator.
 				for keys := client.Scan(ctx, 0, "piton:redlock:*:*", 1000).Iterator(); keys.Next(ctx); {
 					must(t, client.Del(ctx, keys.Val()).Err())
 				}
