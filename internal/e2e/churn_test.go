@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,23 +22,33 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-var churn = flag.Int("churn", 20_000, "how many acquisitions TestChurn makes")
+var churn = flag.Int("churn", 20_000, "number of acquisitions in the churn tests")
+
+const (
+	churnTTL       = 10 * time.Second
+	churnVictimTTL = 2 * time.Second // short, because workers wait for these leases to expire
+)
 
 func init() { helpers["churn-victim"] = churnVictim }
 
-// churnVictim takes locks and gives them back until it is killed.
+// churnVictim acquires random locks and releases most of them until it is killed. Its arguments
+// are the number of lock names, followed by those of openFor.
 func churnVictim() error {
-	c, err := redislock.New(redis.NewClient(&redis.Options{Addr: os.Getenv("CHURN_REDIS"), ContextTimeoutEnabled: true}))
+	names, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		return err
 	}
-	l, err := piton.New(c, piton.WithTTL(churnTTL))
+	c, err := openFor(os.Args[2], os.Args[3:])
+	if err != nil {
+		return err
+	}
+	l, err := piton.New(c, piton.WithTTL(churnVictimTTL))
 	if err != nil {
 		return err
 	}
 	fmt.Println("ready")
 	for {
-		lease, err := l.Acquire(context.Background(), churnName())
+		lease, err := l.Acquire(context.Background(), churnName(names))
 		if err != nil {
 			return err
 		}
@@ -47,14 +58,92 @@ func churnVictim() error {
 	}
 }
 
-const churnTTL = 2 * time.Second
+func churnName(names int) string { return fmt.Sprint("name ", rand.N(names)) }
 
-func churnName() string { return fmt.Sprint("name ", rand.N(10_000)) }
+// churnLoad acquires and releases random locks, with abandoned attempts and killed processes.
+type churnLoad struct {
+	locker         *piton.Locker
+	workers, names int
+	abandonWithin  time.Duration // longest timeout of the attempts that have one
 
-// Locks of ten thousand names are taken by many at once, with waiting that is given up,
-// leases that are left to end, and processes that are killed. Afterwards everything is
-// as before: goroutines, memory, connections, keys. The full size is -churn 1000000.
-func TestChurn(t *testing.T) {
+	granted, abandoned, outages, killed atomic.Int64
+}
+
+// killVictims starts and kills one churnVictim after another until ctx ends.
+func (c *churnLoad) killVictims(ctx context.Context, t *testing.T, kind string, addrs ...string) {
+	for ctx.Err() == nil {
+		cmd := exec.Command(os.Args[0], append([]string{strconv.Itoa(c.names), kind}, addrs...)...)
+		cmd.Env = append(os.Environ(), helperVariable+"=churn-victim")
+		out, err := cmd.StdoutPipe()
+		if err == nil {
+			err = cmd.Start()
+		}
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if _, err := out.Read(make([]byte, len("ready\n"))); err == nil {
+			<-time.After(rand.N(500 * time.Millisecond))
+			c.killed.Add(1)
+		}
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+}
+
+func (c *churnLoad) run(ctx context.Context, t *testing.T, attempts int) {
+	var started atomic.Int64
+	var all sync.WaitGroup
+	for range c.workers {
+		all.Go(func() {
+			for started.Add(1) <= int64(attempts) {
+				switch err := c.attempt(ctx); {
+				case errors.Is(err, piton.ErrUnavailable): // a busy machine can stall the server
+					c.outages.Add(1)
+				case err != nil:
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (c *churnLoad) attempt(ctx context.Context) error {
+	cancel := func() {}
+	if rand.N(4) == 0 {
+		ctx, cancel = context.WithTimeout(ctx, rand.N(c.abandonWithin))
+	}
+	lease, err := c.locker.Acquire(ctx, churnName(c.names))
+	cancel()
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		c.abandoned.Add(1)
+		return nil
+	case err != nil:
+		return err
+	}
+	c.granted.Add(1)
+	if err := lease.Release(context.Background()); !errors.Is(err, piton.ErrLost) {
+		return err
+	}
+	return nil
+}
+
+// check verifies that the load included everything it was meant to.
+func (c *churnLoad) check(t *testing.T, maxOutages int64) {
+	t.Helper()
+	granted, abandoned, killed, outages := c.granted.Load(), c.abandoned.Load(), c.killed.Load(), c.outages.Load()
+	t.Logf("%d leases, %d abandoned attempts, %d killed processes, %d outages", granted, abandoned, killed, outages)
+	if min(granted, abandoned, killed) == 0 || outages > maxOutages {
+		t.Errorf("want some of each, and at most %d outages", maxOutages)
+	}
+}
+
+// Churn on 10,000 names leaks no goroutines, memory, connections or keys. The full size is
+// -churn 1000000. The test measures the whole process, so it cannot run in parallel.
+func TestLongChurnOnRedis(t *testing.T) {
 	const workers = 32
 	server := servertest.StartRedis(t, "--appendonly", "no")
 	client := redis.NewClient(&redis.Options{Addr: server.Addr(), ContextTimeoutEnabled: true, PoolSize: workers, MaxIdleConns: 4})
@@ -65,76 +154,18 @@ func TestChurn(t *testing.T) {
 	must(t, err)
 
 	ctx, stop := context.WithCancel(t.Context())
-	var all, victims sync.WaitGroup
-	victims.Go(func() {
-		for ctx.Err() == nil {
-			cmd := exec.CommandContext(ctx, os.Args[0])
-			cmd.Env = append(os.Environ(), helperVariable+"=churn-victim", "CHURN_REDIS="+server.Addr())
-			out, err := cmd.StdoutPipe()
-			if err == nil {
-				err = cmd.Start()
-			}
-			if err != nil {
-				if ctx.Err() == nil {
-					t.Error(err)
-				}
-				return
-			}
-			_, _ = out.Read(make([]byte, 6)) // ready, or ended with the test
-			select {
-			case <-time.After(rand.N(500 * time.Millisecond)):
-			case <-ctx.Done():
-			}
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait() // it was killed
-		}
-	})
-	var left, granted, given, outages atomic.Int64 // a busy machine may hold the server up for longer than a lease
-	left.Store(int64(*churn))
-	for range workers {
-		all.Go(func() {
-			for left.Add(-1) >= 0 {
-				attempt, cancel := ctx, context.CancelFunc(func() {})
-				if rand.N(4) == 0 {
-					attempt, cancel = context.WithTimeout(ctx, rand.N(3*time.Millisecond))
-				}
-				lease, err := l.Acquire(attempt, churnName())
-				cancel()
-				switch {
-				case err == nil:
-					granted.Add(1)
-				case errors.Is(err, context.DeadlineExceeded):
-					given.Add(1)
-					continue
-				case errors.Is(err, piton.ErrUnavailable):
-					outages.Add(1)
-					continue
-				default:
-					t.Error(err)
-					return
-				}
-				switch err := lease.Release(context.Background()); {
-				case errors.Is(err, piton.ErrUnavailable):
-					outages.Add(1)
-				case err != nil && !errors.Is(err, piton.ErrLost):
-					t.Error(err)
-				}
-			}
-		})
-	}
-	all.Wait()
+	load := &churnLoad{locker: l, workers: workers, names: 10_000, abandonWithin: 3 * time.Millisecond}
+	var victims sync.WaitGroup
+	victims.Go(func() { load.killVictims(ctx, t, "redislock", server.Addr()) })
+	load.run(ctx, t, *churn)
 	stop()
 	victims.Wait()
 	if grown := heap() - memory; grown > 8<<20 {
-		t.Errorf("while all is in use the heap has grown by %d MB", grown>>20)
+		t.Errorf("the heap grew by %d MB before Close", grown>>20)
 	}
 	must(t, l.Close(context.Background()))
-	t.Logf("%d leases, %d attempts given up, %d calls without an answer", granted.Load(), given.Load(), outages.Load())
-	if granted.Load() == 0 || given.Load() == 0 || outages.Load() > 32+granted.Load()/1000 {
-		t.Error("the churn was none")
-	}
-	// What the victims held ends by itself; so do their places in queues.
-	servertest.Eventually(t, 30*time.Second, func() bool {
+	load.check(t, workers+load.granted.Load()/1000)
+	servertest.Eventually(t, time.Minute, func() bool {
 		held, err := c.List(context.Background(), "", 0)
 		must(t, err)
 		queues, err := client.Keys(context.Background(), "*:queue").Result()
@@ -152,10 +183,10 @@ func TestChurn(t *testing.T) {
 		}
 	}
 	must(t, c.Close(), client.Close())
-	servertest.Eventually(t, 10*time.Second, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines as before")
-	servertest.Eventually(t, 10*time.Second, func() bool {
+	servertest.Eventually(t, time.Minute, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines back at the baseline")
+	servertest.Eventually(t, time.Minute, func() bool {
 		return strings.Contains(server.Command(t, "INFO", "clients").(string), "connected_clients:1\r\n") // this one
-	}, "connections as before")
+	}, "connections back at the baseline")
 	if grown := heap() - memory; grown > 20<<20 {
 		t.Errorf("the heap has grown by %d MB", grown>>20)
 	}

@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,21 +12,19 @@ import (
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/servertest"
-	"github.com/pitonlock/piton/redis/redlock"
 	"github.com/pitonlock/piton/sqllock"
-	"github.com/redis/go-redis/v9"
 )
 
-// jumper is a coordinator whose server's wall clock a test sets.
-type jumper struct {
+// clockedBackend is a coordinator on a server whose wall clock the test controls.
+type clockedBackend struct {
 	clock  servertest.WallClock
-	now    func() string // by that clock, in seconds
+	now    func() string // the server's Unix time
 	client func() coordinator
-	immune bool // leases don't end by that clock
+	immune bool // lease expiry does not depend on that clock
 }
 
-// set sets the clock and looks whether the server goes by it.
-func (j jumper) set(t *testing.T, ahead time.Duration) {
+// set offsets the clock and checks that the server sees the change.
+func (j clockedBackend) set(t *testing.T, ahead time.Duration) {
 	t.Helper()
 	j.clock.Set(t, ahead)
 	seconds, err := strconv.ParseInt(strings.TrimSpace(j.now()), 10, 64)
@@ -38,86 +38,58 @@ func timeOf(t *testing.T, s *servertest.Redis) func() string {
 	return func() string { return s.Command(t, "TIME").([]any)[0].(string) }
 }
 
-func eachJumper(t *testing.T, test func(t *testing.T, j jumper)) {
-	t.Run("redislock", func(t *testing.T) {
-		server := servertest.StartRedis(t)
-		test(t, jumper{server.WallClock(t), timeOf(t, server), func() coordinator { return onRedis(t, server.Addr()) }, false})
-	})
-	t.Run("redlock", func(t *testing.T) { // one of three jumps
-		var servers []*servertest.Redis
-		for range 3 {
-			servers = append(servers, servertest.StartRedis(t))
-		}
-		test(t, jumper{servers[1].WallClock(t), timeOf(t, servers[1]), func() coordinator { return onRedlock(t, servers) }, true})
-	})
-	for _, b := range sqlBackends {
-		for _, strict := range []bool{false, true} {
-			name, opts := "sqllock on "+b.name, []sqllock.Option(nil)
-			if strict {
-				name, opts = "strict "+name, append(opts, sqllock.WithStrictExpiry())
-			}
-			now := "SELECT floor(extract(epoch FROM clock_timestamp()))::bigint"
-			start := func(t *testing.T) (servertest.WallClock, *servertest.Database) {
-				server := servertest.StartPostgres(t)
-				clock := server.WallClock(t)
-				return clock, server.NewDatabase(t)
-			}
-			switch b.name {
-			case "postgres-pgx":
-			case "mariadb-found-rows":
-				now = "SELECT UNIX_TIMESTAMP()"
-				start = func(t *testing.T) (servertest.WallClock, *servertest.Database) {
-					server := servertest.StartMariaDB(t)
-					clock := server.WallClock(t)
-					return clock, server.NewDatabase(t)
-				}
-			default:
-				continue // the server is the same
-			}
-			t.Run(name, func(t *testing.T) {
-				clock, db := start(t)
-				client := func() coordinator {
-					c, err := b.client(db.DSN(), opts...)
-					must(t, err, c.Migrate(t.Context()))
-					t.Cleanup(func() { must(t, c.Close()) })
-					return c
-				}
-				test(t, jumper{clock, func() string { return db.Query(t, now) }, client, strict})
-			})
-		}
-	}
+func clockedRedis(t *testing.T) clockedBackend {
+	s := servertest.StartRedis(t)
+	return clockedBackend{s.WallClock(t), timeOf(t, s), func() coordinator { return onRedis(t, s.Addr()) }, false}
 }
 
-func onRedlock(t *testing.T, servers []*servertest.Redis) *redlock.Coordinator {
-	t.Helper()
-	var clients []redis.UniversalClient
-	for _, s := range servers {
-		clients = append(clients, redis.NewClient(&redis.Options{Addr: s.Addr(), ContextTimeoutEnabled: true}))
-	}
-	c, err := redlock.New(clients)
-	must(t, err)
-	t.Cleanup(func() {
-		must(t, c.Close())
-		for _, client := range clients {
-			must(t, client.Close())
-		}
-	})
-	return c
+// clockedRedlock controls the clock of one server out of three.
+func clockedRedlock(t *testing.T) clockedBackend {
+	servers, addrs := startRedlock(t, 3)
+	return clockedBackend{servers[1].WallClock(t), timeOf(t, servers[1]), func() coordinator { return onRedlock(t, addrs) }, true}
 }
 
-const jumpTTL = 3 * time.Second
+func clockedPostgres(t *testing.T, strict ...sqllock.Option) clockedBackend {
+	s := servertest.StartPostgres(t)
+	clock, db := s.WallClock(t), s.NewDatabase(t)
+	now := func() string { return db.Query(t, "SELECT floor(extract(epoch FROM clock_timestamp()))::bigint") }
+	return clockedBackend{clock, now, sqlClients(t, "postgres-pgx", db.DSN(), strict...), len(strict) > 0}
+}
 
-// The server's clock is set forward by a minute while a lease is held and another
-// waits for it: whoever decides by that clock hands the lock on, the holder finds out
-// at its next renewal, and its writes are refused.
-func TestClockSetForward(t *testing.T) {
-	eachJumper(t, func(t *testing.T, j jumper) {
-		book := newLedger(t)
+func clockedMariaDB(t *testing.T, strict ...sqllock.Option) clockedBackend {
+	s := servertest.StartMariaDB(t)
+	clock, db := s.WallClock(t), s.NewDatabase(t)
+	now := func() string { return db.Query(t, "SELECT UNIX_TIMESTAMP()") }
+	return clockedBackend{clock, now, sqlClients(t, "mariadb-found-rows", db.DSN(), strict...), len(strict) > 0}
+}
+
+var clockedBackends = map[string]func(t *testing.T) clockedBackend{
+	"redislock":         clockedRedis,
+	"redlock":           clockedRedlock,
+	"PostgreSQL":        func(t *testing.T) clockedBackend { return clockedPostgres(t) },
+	"PostgreSQL strict": func(t *testing.T) clockedBackend { return clockedPostgres(t, sqllock.WithStrictExpiry()) },
+	"MariaDB":           func(t *testing.T) clockedBackend { return clockedMariaDB(t) },
+	"MariaDB strict":    func(t *testing.T) clockedBackend { return clockedMariaDB(t, sqllock.WithStrictExpiry()) },
+}
+
+func eachClockedBackend(t *testing.T, test func(t *testing.T, j clockedBackend)) {
+	names := slices.Sorted(maps.Keys(clockedBackends))
+	several(t, names, func(t *testing.T, n int) { test(t, clockedBackends[names[n]](t)) })
+}
+
+const jumpTTL = 6 * time.Second
+
+// The server's clock jumps a minute ahead while a lock is held. Where expiry depends on that clock,
+// the waiter gets the lock, the holder finds out at its next renewal, and its writes are rejected.
+func TestLongClockJumpsForward(t *testing.T) {
+	t.Parallel()
+	eachClockedBackend(t, func(t *testing.T, j clockedBackend) {
+		store := newLedger(t)
 		locker := func() *piton.Locker {
-			return newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(book))
+			return newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(store))
 		}
 		holder := acquire(t, locker(), "a")
-		must(t, book.write(t.Context(), holder.Fence()))
+		must(t, store.write(t.Context(), holder.Fence()))
 		waiter := locker()
 		next := make(chan *piton.Lease, 1)
 		go func() {
@@ -130,15 +102,10 @@ func TestClockSetForward(t *testing.T) {
 		j.set(t, time.Minute)
 		if j.immune {
 			after(t, 2*jumpTTL) // long enough to lose it
-			must(t, holder.Err(), book.write(t.Context(), holder.Fence()))
+			must(t, holder.Err(), store.write(t.Context(), holder.Fence()))
 			release(t, holder)
 		}
-		var lease *piton.Lease
-		select {
-		case lease = <-next:
-		case <-time.After(2 * jumpTTL):
-			t.Fatal("no progress within two TTLs")
-		}
+		lease := await(t, next, 2*jumpTTL, "lease for the waiter")
 		if lease == nil {
 			return
 		}
@@ -146,26 +113,22 @@ func TestClockSetForward(t *testing.T) {
 			t.Errorf("token %d after %d", lease.Token(), holder.Token())
 		}
 		if !j.immune {
-			if err := book.write(t.Context(), holder.Fence()); !errors.Is(err, piton.ErrStale) {
-				t.Errorf("a write of the holder that was followed: %v", err)
+			if err := store.write(t.Context(), holder.Fence()); !errors.Is(err, piton.ErrStale) {
+				t.Errorf("write by the stale holder: %v", err)
 			}
-			select {
-			case <-holder.Done():
-				wantLost(t, holder.Err(), piton.ReasonTaken, piton.ReasonExpired)
-			case <-time.After(jumpTTL):
-				t.Error("the holder that was followed still trusts its lease")
-			}
+			await(t, holder.Done(), jumpTTL, "loss of the stale lease")
+			wantLost(t, holder.Err(), piton.ReasonTaken, piton.ReasonExpired)
 		}
-		must(t, book.write(t.Context(), lease.Fence()))
+		must(t, store.write(t.Context(), lease.Fence()))
 		release(t, lease)
-		book.check(t)
+		store.check(t)
 	})
 }
 
-// A lease is given back while the server's clock runs ahead, so that it is over already. When the
-// clock is set right the lock stays free.
-func TestAReleaseWhileTheClockIsAhead(t *testing.T) {
-	eachJumper(t, func(t *testing.T, j jumper) {
+// A lease that looks expired when it is released must stay released once the clock is corrected.
+func TestLongReleaseWhileClockIsAhead(t *testing.T) {
+	t.Parallel()
+	eachClockedBackend(t, func(t *testing.T, j clockedBackend) {
 		c := j.client()
 		g, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "h", TTL: time.Minute})
 		must(t, err)
@@ -177,21 +140,21 @@ func TestAReleaseWhileTheClockIsAhead(t *testing.T) {
 	})
 }
 
-// The clock is set back by an hour. A living holder keeps its lease and hands it on; a crashed
-// one is followed when the clock is right again, or at once where the clock does not
-// decide. Tokens grow meanwhile.
-func TestClockSetBack(t *testing.T) {
-	eachJumper(t, func(t *testing.T, j jumper) {
-		book := newLedger(t)
-		locker := newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(book))
-		other := newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(book))
+// The clock jumps back an hour. A live holder keeps its lease and tokens keep growing. Where expiry
+// depends on that clock, a crashed holder's lease lasts until the clock is corrected.
+func TestLongClockJumpsBack(t *testing.T) {
+	t.Parallel()
+	eachClockedBackend(t, func(t *testing.T, j clockedBackend) {
+		store := newLedger(t)
+		locker := newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(store))
+		other := newLocker(t, j.client(), piton.WithTTL(jumpTTL), piton.WithGuards(store))
 		holder := acquire(t, locker, "living")
 		_, err := j.client().Acquire(t.Context(), piton.Request{Lock: "crashed", Holder: "nobody", TTL: jumpTTL})
 		must(t, err)
 		j.set(t, -time.Hour)
 		last := holder.Token()
-		after(t, jumpTTL) // its renewals come by that clock
-		must(t, holder.Err(), book.write(t.Context(), holder.Fence()))
+		after(t, jumpTTL) // several renewals under the wrong clock
+		must(t, holder.Err(), store.write(t.Context(), holder.Fence()))
 		release(t, holder)
 		for range 3 {
 			lease := acquire(t, other, "living")
@@ -199,7 +162,7 @@ func TestClockSetBack(t *testing.T) {
 				t.Errorf("token %d after %d", lease.Token(), last)
 			}
 			last = lease.Token()
-			must(t, book.write(t.Context(), lease.Fence()))
+			must(t, store.write(t.Context(), lease.Fence()))
 			release(t, lease)
 		}
 		if !j.immune {
@@ -213,6 +176,39 @@ func TestClockSetBack(t *testing.T) {
 		lease, err := other.Acquire(ctx, "crashed")
 		must(t, err)
 		release(t, lease)
-		book.check(t)
+		store.check(t)
+	})
+}
+
+// The server's clock is off by more than a TTL. A live holder keeps its lock, and a crashed holder's
+// lease expires after one TTL.
+func TestLongTakeoverWithClockSkew(t *testing.T) {
+	t.Parallel()
+	names := []string{"MariaDB", "PostgreSQL", "redislock"}
+	several(t, names, func(t *testing.T, n int) {
+		const ttl = jumpTTL
+		backend := clockedBackends[names[n]](t)
+		clock, client := backend.clock, backend.client
+		last := piton.Token(0)
+		for _, ahead := range []time.Duration{18 * time.Second, -18 * time.Second} {
+			clock.Set(t, ahead)
+			living := acquire(t, newLocker(t, client(), piton.WithTTL(ttl)), "living")
+			sent := time.Now()
+			g, err := client().Acquire(t.Context(), piton.Request{Lock: "crashed", Holder: "nobody", TTL: ttl})
+			must(t, err)
+			sinceGrant := startStopwatch(t)
+			next := acquire(t, newLocker(t, client(), piton.WithTTL(ttl)), "crashed")
+			if took := time.Since(sent); took < ttl || sinceGrant() > ttl+time.Second {
+				t.Errorf("with a clock %v ahead the successor had the lock after %v; want %v", ahead, took, ttl)
+			}
+			if g.Token <= last || next.Token() <= g.Token {
+				t.Errorf("with a clock %v ahead: token %d, then %d, then %d", ahead, last, g.Token, next.Token())
+			}
+			last = next.Token()
+			expectHeld(t, newLocker(t, client()), "living")
+			must(t, living.Err())
+			release(t, living)
+			release(t, next)
+		}
 	})
 }

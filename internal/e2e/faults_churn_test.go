@@ -2,17 +2,13 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,53 +18,27 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-func init() { helpers["churning"] = churning }
-
-// churning takes locks and gives most of them back until it is killed.
-func churning() error {
-	c, err := openFor(os.Getenv("CHURN_KIND"), strings.Split(os.Getenv("CHURN_ADDRS"), " "))
-	if err != nil {
-		return err
-	}
-	l, err := piton.New(c, piton.WithTTL(churnTTL))
-	if err != nil {
-		return err
-	}
-	fmt.Println("ready")
-	for {
-		lease, err := l.Acquire(context.Background(), churned())
-		if err != nil {
-			return err
-		}
-		if rand.N(10) > 0 {
-			_ = lease.Release(context.Background()) // it may be lost
-		}
-	}
-}
-
 const churnNames = 1000
 
-func churned() string { return fmt.Sprint("churned ", rand.N(churnNames)) }
-
-// churnPlace is a coordinator, and what there is of it at its servers.
-type churnPlace struct {
-	addrs []string // as openFor takes them
-	slow  int      // how many times fewer locks are taken than elsewhere, 0: as many
+// churnBackend is a coordinator together with a way to count its state on the servers.
+type churnBackend struct {
+	addrs []string // for openFor
+	slow  int      // if set, divides the number of acquisitions
 	open  func(t *testing.T) coordinator
-	// left counts what there is for each lock. old makes it look as old as the
-	// coordinator keeps it, where it keeps it for a time.
+
+	// left counts keys, rows and sessions. age, if set, makes them due for garbage collection.
 	left func(t *testing.T) int
-	old  func(t *testing.T)
+	age  func(t *testing.T)
 }
 
-var churnPlaces = []struct {
+var churnBackends = []struct {
 	kind  string
-	start func(t *testing.T) churnPlace
+	start func(t *testing.T) churnBackend
 }{
-	{"etcdlock", func(t *testing.T) churnPlace {
+	{"etcdlock", func(t *testing.T) churnBackend {
 		s := servertest.StartEtcd(t)
 		open := func(t *testing.T) coordinator { return onEtcd(t, s.Endpoint()) }
-		return churnPlace{addrs: []string{s.Addr()}, open: open, left: func(t *testing.T) int {
+		return churnBackend{addrs: []string{s.Addr()}, open: open, left: func(t *testing.T) int {
 			admin, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint()}})
 			must(t, err)
 			keys, err := admin.Get(t.Context(), "", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -78,12 +48,12 @@ var churnPlaces = []struct {
 			return int(keys.Count) + len(leases.Leases)
 		}}
 	}},
-	{"consullock", func(t *testing.T) churnPlace {
+	{"consullock", func(t *testing.T) churnBackend {
 		s := servertest.StartConsul(t)
 		admin, err := api.NewClient(&api.Config{Address: s.Addr()})
 		must(t, err)
 		open := func(t *testing.T) coordinator { return onConsul(t, s.Addr()) }
-		return churnPlace{addrs: []string{s.Addr()}, slow: 2, open: open, left: func(t *testing.T) int {
+		return churnBackend{addrs: []string{s.Addr()}, slow: 2, open: open, left: func(t *testing.T) int {
 			keys, _, err := admin.KV().Keys("", "", nil)
 			must(t, err)
 			sessions, _, err := admin.Session().List(nil)
@@ -91,24 +61,19 @@ var churnPlaces = []struct {
 			return len(keys) + len(sessions)
 		}}
 	}},
-	{"postgres-pgx", func(t *testing.T) churnPlace {
+	{"postgres-pgx", func(t *testing.T) churnBackend {
 		return sqlChurn(t, "postgres-pgx", servertest.StartPostgres(t).NewDatabase(t).DSN())
 	}},
-	{"mariadb-found-rows", func(t *testing.T) churnPlace {
+	{"mariadb-found-rows", func(t *testing.T) churnBackend {
 		return sqlChurn(t, "mariadb-found-rows", servertest.StartMariaDB(t).NewDatabase(t).DSN()+"?clientFoundRows=true&interpolateParams=true")
 	}},
-	{"redlock", func(t *testing.T) churnPlace {
-		var servers []*servertest.Redis
-		var addrs []string
-		for range 3 {
-			s := servertest.StartRedis(t, "--appendonly", "no")
-			servers, addrs = append(servers, s), append(addrs, s.Addr())
-		}
-		open := func(t *testing.T) coordinator { return onRedlock(t, servers) }
-		return churnPlace{addrs: addrs, open: open, left: func(t *testing.T) (lasting int) {
+	{"redlock", func(t *testing.T) churnBackend {
+		servers, addrs := startRedlock(t, 3, "--appendonly", "no")
+		open := func(t *testing.T) coordinator { return onRedlock(t, addrs) }
+		return churnBackend{addrs: addrs, open: open, left: func(t *testing.T) (lasting int) {
 			for _, s := range servers {
 				lasting += len(s.Command(t, "KEYS", "piton:redlock:lock:*").([]any))
-				// What is kept for an hour ends by itself.
+				// Counters expire on their own, so count only keys without a TTL.
 				lasting += int(s.Command(t, "EVAL", `local n = 0
 for _, key in ipairs(redis.call('KEYS', '*')) do
   if redis.call('PTTL', key) == -1 then n = n + 1 end
@@ -120,148 +85,83 @@ return n`, "0").(int64))
 	}},
 }
 
-func sqlChurn(t *testing.T, backend, dsn string) churnPlace {
+func sqlChurn(t *testing.T, backend, dsn string) churnBackend {
 	migrated(t, backend, dsn)
-	for _, b := range sqlBackends {
-		if b.name != backend {
-			continue
-		}
-		open := func(t *testing.T) sqlClient {
-			c, err := b.client(dsn)
-			must(t, err)
-			c.db.SetMaxOpenConns(16)
-			t.Cleanup(func() { must(t, c.Close()) })
-			return c
-		}
-		admin := open(t)
-		return churnPlace{
-			addrs: []string{dsn},
-			open:  func(t *testing.T) coordinator { return open(t) },
-			left: func(t *testing.T) (rows int) {
-				must(t, admin.db.QueryRow("SELECT COUNT(*) FROM piton_locks").Scan(&rows))
-				return rows
-			},
-			old: func(t *testing.T) {
-				_, err := admin.db.Exec("UPDATE piton_locks SET ends = '2020-01-01 00:00:00'")
-				must(t, err)
-			},
-		}
+	open := func(t *testing.T) sqlClient {
+		c := onSQL(t, backend, dsn)
+		c.db.SetMaxOpenConns(16)
+		return c
 	}
-	t.Fatalf("no backend %s", backend)
-	return churnPlace{}
+	admin := open(t)
+	return churnBackend{
+		addrs: []string{dsn},
+		open:  func(t *testing.T) coordinator { return open(t) },
+		left: func(t *testing.T) (rows int) {
+			must(t, admin.db.QueryRow("SELECT COUNT(*) FROM piton_locks").Scan(&rows))
+			return rows
+		},
+		age: func(t *testing.T) {
+			_, err := admin.db.Exec("UPDATE piton_locks SET ends = '2020-01-01 00:00:00'")
+			must(t, err)
+		},
+	}
 }
 
-// On each coordinator locks are taken and given back by many at once, with waiting that
-// is given up and processes that are killed. What a process needs does not grow with
-// that, and afterwards everything is as before: goroutines, connections, and what the
-// servers keep. The full size is -churn 1000000, of which each has a
-// tenth, and Consul less.
-func TestChurnOnEachCoordinator(t *testing.T) {
-	for _, one := range churnPlaces {
+// Churn leaks no goroutines, memory, connections or server state on the other coordinators. Each
+// gets a tenth of -churn. The test measures the whole process, so it cannot run in parallel.
+func TestLongChurnOnEachCoordinator(t *testing.T) {
+	for _, one := range churnBackends {
 		t.Run(one.kind, func(t *testing.T) {
-			place := one.start(t)
-			first := place.open(t) // what belongs to the library stays
+			backend := one.start(t)
+			first := backend.open(t) // part of the baseline
 			release(t, acquire(t, newLocker(t, first), "first"))
 			var empty int
-			servertest.Eventually(t, 10*time.Second, func() bool {
-				empty = place.left(t)
+			servertest.Eventually(t, time.Minute, func() bool {
+				empty = backend.left(t)
 				return empty <= 3 // a row or the marker of each server
 			}, "nothing")
-			goroutines, connected := runtime.NumGoroutine(), connections(t, place.addrs)
-			t.Run("churn", func(t *testing.T) { churnAt(t, one.kind, place) })
-			servertest.Eventually(t, 10*time.Second, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines as before")
-			servertest.Eventually(t, 10*time.Second, func() bool { return connections(t, place.addrs) <= connected }, "connections as before")
-			if place.old != nil {
-				if rows := place.left(t); rows > churnNames+2 {
+			goroutines, connected := runtime.NumGoroutine(), connections(t, backend.addrs)
+			t.Run("churn", func(t *testing.T) { runChurn(t, one.kind, backend) })
+			servertest.Eventually(t, time.Minute, func() bool { return runtime.NumGoroutine() <= goroutines }, "goroutines back at the baseline")
+			servertest.Eventually(t, time.Minute, func() bool { return connections(t, backend.addrs) <= connected }, "connections back at the baseline")
+			if backend.age != nil {
+				if rows := backend.left(t); rows > churnNames+2 {
 					t.Errorf("%d rows; want at most one for each name", rows)
 				}
-				place.old(t)
+				backend.age(t)
 			}
 			l := newLocker(t, first)
-			servertest.Eventually(t, 30*time.Second, func() bool {
-				if place.old != nil { // rows are collected by the way
+			servertest.Eventually(t, time.Minute, func() bool {
+				if backend.age != nil { // acquisitions trigger garbage collection
 					release(t, acquire(t, l, "first"))
 				}
-				return place.left(t) <= empty
-			}, "the servers as before")
+				return backend.left(t) <= empty
+			}, "the servers back at the baseline")
 		})
 	}
 }
 
-func churnAt(t *testing.T, kind string, place churnPlace) {
+func runChurn(t *testing.T, kind string, backend churnBackend) {
 	const workers = 16
-	c := place.open(t)
+	c := backend.open(t)
 	l, err := piton.New(c, piton.WithTTL(churnTTL))
 	must(t, err)
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute+time.Duration(*churn)*10*time.Millisecond) // or it might hang
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute+time.Duration(*churn)*10*time.Millisecond)
+	load := &churnLoad{locker: l, workers: workers, names: churnNames, abandonWithin: 20 * time.Millisecond}
 	var victims sync.WaitGroup
-	killed := 0
-	victims.Go(func() {
-		for ctx.Err() == nil {
-			cmd := exec.Command(os.Args[0])
-			cmd.Env = append(os.Environ(), helperVariable+"=churning", "CHURN_KIND="+kind, "CHURN_ADDRS="+strings.Join(place.addrs, " "))
-			out, err := cmd.StdoutPipe()
-			if err == nil {
-				err = cmd.Start()
-			}
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			_, _ = out.Read(make([]byte, 6)) // ready
-			<-time.After(rand.N(500 * time.Millisecond))
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait() // it was killed
-			killed++
-		}
-	})
-	var granted, given atomic.Int64
-	churnFor := func(attempts int) {
-		var all sync.WaitGroup
-		var left atomic.Int64
-		left.Store(int64(attempts))
-		for range workers {
-			all.Go(func() {
-				for left.Add(-1) >= 0 {
-					attempt, cancel := ctx, context.CancelFunc(func() {})
-					if rand.N(4) == 0 {
-						attempt, cancel = context.WithTimeout(ctx, rand.N(20*time.Millisecond))
-					}
-					lease, err := l.Acquire(attempt, churned())
-					cancel()
-					switch {
-					case err == nil:
-						granted.Add(1)
-					case errors.Is(err, context.DeadlineExceeded):
-						given.Add(1)
-						continue
-					default:
-						t.Error(err)
-						return
-					}
-					if err := lease.Release(context.Background()); err != nil && !errors.Is(err, piton.ErrLost) {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		all.Wait()
-	}
-	size := *churn / 10 / max(1, place.slow)
-	churnFor(size / 4)
+	victims.Go(func() { load.killVictims(ctx, t, kind, backend.addrs...) })
+	size := *churn / 10 / max(1, backend.slow)
+	load.run(ctx, t, size/4) // warm up
 	before, running := heap(), runtime.NumGoroutine()
-	churnFor(size)
-	grown, more := heap()-before, runtime.NumGoroutine()-running // while all is in use
+	load.run(ctx, t, size)
+	grown, more := heap()-before, runtime.NumGoroutine()-running
 	if ctx.Err() != nil {
-		t.Error("it hangs")
+		t.Error("timed out")
 	}
 	stop()
 	victims.Wait()
 	must(t, l.Close(context.Background()))
-	t.Logf("%d leases, %d attempts given up, %d processes killed; the heap has grown by %d kB, %d more goroutines", granted.Load(), given.Load(), killed, grown>>10, more)
-	if granted.Load() == 0 || given.Load() == 0 || killed == 0 {
-		t.Error("the churn was none")
-	}
+	load.check(t, 0)
 	if grown > 1<<20 {
 		t.Errorf("the heap has grown by %d kB", grown>>10)
 	}
@@ -270,7 +170,7 @@ func churnAt(t *testing.T, kind string, place churnPlace) {
 	}
 }
 
-// connections counts those to the servers, of this process and of others.
+// connections counts established connections to the servers from any process.
 func connections(t *testing.T, addrs []string) (n int) {
 	t.Helper()
 	table, err := os.ReadFile("/proc/net/tcp")

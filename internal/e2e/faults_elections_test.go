@@ -11,26 +11,25 @@ import (
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/servertest"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The leader of a Consul of three servers is killed and frozen again and again, as soon
-// as there is another one. Who holds a lock keeps it if its TTL is long enough for that, or has
-// lost it before the next one gets it; and when the elections have ended, each lock is
-// had by the next within the time that Consul takes to end a session, two TTLs, also
-// that of a holder that crashed. At last the leader is frozen for longer than that: who
-// held a lock by it is followed, has stopped before, and stays lost when it wakes up.
-func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
+// The Consul leader is repeatedly killed or frozen. A holder either keeps its lease or loses it
+// before a successor starts. Finally the leader stays frozen until a holder connected to it has
+// been replaced. After the last election, every lock is available again within two TTLs.
+func TestLongRepeatedConsulElections(t *testing.T) {
+	t.Parallel()
 	const (
-		ttl    = 3 * time.Second
-		long   = 15 * time.Second
+		ttl    = 6 * time.Second
+		long   = 30 * time.Second
 		rounds = 4
 	)
 	cluster := servertest.StartConsulCluster(t)
-	book := newLedger(t)
-	book.db.SetMaxOpenConns(1)
+	store := newLedger(t)
+	store.db.SetMaxOpenConns(1)
 	seen := &overlaps{inside: map[string]piton.Token{}}
 	lockerOf := func(n int, ttl time.Duration) *piton.Locker {
-		return newLocker(t, onConsul(t, cluster.Members[n%3].Addr()), piton.WithTTL(ttl), piton.WithGuards(book))
+		return newLocker(t, onConsul(t, cluster.Members[n%3].Addr()), piton.WithTTL(ttl), piton.WithGuards(store))
 	}
 	locker := func(n int) *piton.Locker { return lockerOf(n, ttl) }
 	crashed, err := onConsul(t, cluster.Members[0].Addr()).Acquire(t.Context(), piton.Request{Lock: "crashed", Holder: "h", TTL: ttl})
@@ -41,7 +40,7 @@ func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
 		cancel()
 		all.Wait()
 	}()
-	// next waits by a server until it has the lock, and asks again after an outage.
+	// next acquires lock in the background, retrying after outages.
 	next := func(l *piton.Locker, lock string) <-chan *piton.Lease {
 		granted := make(chan *piton.Lease, 1)
 		all.Go(func() {
@@ -59,14 +58,14 @@ func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
 		})
 		return granted
 	}
-	var holders, patient []*piton.Lease
+	var holders, longLeases []*piton.Lease
 	var followers []<-chan *piton.Lease
 	for n := range 3 {
 		lease := acquire(t, locker(n), fmt.Sprint("held ", n))
 		seen.enter(t, lease)
-		must(t, book.write(t.Context(), lease.Fence()))
+		must(t, store.write(t.Context(), lease.Fence()))
 		holders = append(holders, lease)
-		patient = append(patient, acquire(t, lockerOf(n, long), fmt.Sprint("held for long ", n)))
+		longLeases = append(longLeases, acquire(t, lockerOf(n, long), fmt.Sprint("held for long ", n)))
 	}
 	for n := range 3 {
 		followers = append(followers, next(locker(n+1), fmt.Sprint("held ", n)))
@@ -78,7 +77,7 @@ func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
 		l := locker(n)
 		all.Go(func() {
 			for ctx.Err() == nil {
-				if work(ctx, t, l, "busy", book, seen) {
+				if work(ctx, t, l, "busy", store, seen) {
 					select {
 					case turns[n] <- struct{}{}:
 					default:
@@ -99,58 +98,58 @@ func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
 		}
 		after := cluster.Leader(t)
 		if after == leader {
-			t.Fatalf("round %d: the leader that is gone leads", round)
+			t.Fatalf("round %d: the stopped server is still the leader", round)
 		}
 		undo(t)
 		leader = cluster.Leader(t)
 	}
 	at := slices.Index(cluster.Members, leader)
 	cut := acquire(t, locker(at), "cut")
-	must(t, book.write(t.Context(), cut.Fence()))
+	must(t, store.write(t.Context(), cut.Fence()))
 	seen.enter(t, cut)
 	follower := next(locker(at+1), "cut")
-	leader.Pause(t)
 	paused := time.Now()
-	followed := await(t, follower, 3*ttl+3*time.Second, "lease for who follows the one that is cut off")
+	leader.Pause(t)
+	followed := await(t, follower, 3*ttl+3*time.Second, "lease for the successor")
 	if took := time.Since(paused); took < ttl/2 || followed.Token() <= cut.Token() {
 		t.Errorf("after %v token %d followed %d", took, followed.Token(), cut.Token())
 	}
 	wantLost(t, cut.Err(), piton.ReasonExpired, piton.ReasonRenewal)
 	leader.Resume(t)
-	must(t, followed.Err(), book.write(t.Context(), followed.Fence()))
-	if err := book.write(t.Context(), cut.Fence()); !errors.Is(err, piton.ErrStale) {
-		t.Errorf("a write of the one that was cut off: %v", err)
+	must(t, followed.Err(), store.write(t.Context(), followed.Fence()))
+	if err := store.write(t.Context(), cut.Fence()); !errors.Is(err, piton.ErrStale) {
+		t.Errorf("write by the stale holder: %v", err)
 	}
 	release(t, followed)
 
-	ended := time.Now()
-	within := func() time.Duration { return 2*ttl + 3*time.Second - time.Since(ended) }
-	for n := range turns { // by each server
+	sinceResume := startStopwatch(t)
+	within := func() time.Duration { return 2*ttl + 3*time.Second - sinceResume() }
+	for n := range turns {
 		select {
-		case <-turns[n]: // of before
+		case <-turns[n]: // discard earlier progress
 		default:
 		}
 		await(t, turns[n], within(), fmt.Sprint("turn by server ", n))
 	}
 	kept := 0
-	for _, lease := range patient {
+	for _, lease := range longLeases {
 		if lease.Err() != nil {
 			wantLost(t, lease.Err(), piton.ReasonExpired, piton.ReasonRenewal)
 			continue
 		}
 		kept++
-		must(t, book.write(t.Context(), lease.Fence()))
+		must(t, store.write(t.Context(), lease.Fence()))
 		release(t, lease)
 	}
 	if kept == 0 {
-		t.Errorf("elections of seconds have cost every lease of %v", long)
+		t.Errorf("no lease with a TTL of %v survived the elections", long)
 	}
-	t.Logf("%d of %d leases of %v were kept", kept, len(patient), long)
+	t.Logf("%d of %d leases of %v were kept", kept, len(longLeases), long)
 	kept = 0
 	for n, lease := range holders {
 		if lease.Err() == nil && len(followers[n]) == 0 {
 			kept++
-			must(t, book.write(t.Context(), lease.Fence()))
+			must(t, store.write(t.Context(), lease.Fence()))
 			release(t, lease)
 		}
 	}
@@ -163,13 +162,55 @@ func TestElectionsOnConsulAgainAndAgain(t *testing.T) {
 		if lease.Token() <= before {
 			t.Errorf("%s: token %d after %d", lock, lease.Token(), before)
 		}
-		must(t, book.write(t.Context(), lease.Fence()))
+		must(t, store.write(t.Context(), lease.Fence()))
 		if n < len(holders) {
-			if err := book.write(t.Context(), holders[n].Fence()); !errors.Is(err, piton.ErrStale) {
-				t.Errorf("%s: a write of the holder that was followed: %v", lock, err)
+			if err := store.write(t.Context(), holders[n].Fence()); !errors.Is(err, piton.ErrStale) {
+				t.Errorf("%s: write by the stale holder: %v", lock, err)
 			}
 		}
 		release(t, lease)
 	}
-	t.Logf("%d of %d leases of %v were kept; %d writes", kept, len(holders), ttl, book.check(t))
+	t.Logf("%d of %d leases of %v were kept; %d writes", kept, len(holders), ttl, store.check(t))
+}
+
+// Each etcd election restarts the TTL of every lease, even a crashed holder's. A waiter gets the
+// lock one TTL after the last election.
+func TestLongEtcdElectionExtendsLeaseByOneTTL(t *testing.T) {
+	t.Parallel()
+	const ttl = 8 * time.Second
+	cluster := servertest.StartEtcdCluster(t)
+	c := onEtcd(t, cluster.Endpoints()...)
+	crashed, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "h", Owner: "host-1 pid 7", TTL: ttl})
+	must(t, err)
+	_, granted, failed := waiting(t, onEtcd(t, cluster.Endpoints()...), t.Context(), "a", piton.WithTTL(ttl))
+	for range 3 {
+		after(t, ttl/2)
+		leader := cluster.Leader(t)
+		at := onEtcd(t, leader.Endpoint())
+		members, err := at.etcd.MemberList(t.Context())
+		must(t, err)
+		for _, m := range members.Members {
+			if m.ClientURLs[0] != leader.Endpoint() {
+				_, err := clientv3.NewMaintenance(at.etcd).MoveLeader(t.Context(), m.ID)
+				must(t, err)
+				break
+			}
+		}
+	}
+	sinceElection := startStopwatch(t)
+	var held *piton.HeldError
+	if _, err := newLocker(t, c).TryAcquire(t.Context(), "a"); err != nil && (!errors.As(err, &held) || held.Owner != "host-1 pid 7" || held.Token != crashed.Token) {
+		t.Errorf("while elections prolong it: %v", err)
+	}
+	select {
+	case next := <-granted:
+		if took := sinceElection(); took > ttl+3*time.Second || next.Token() <= crashed.Token {
+			t.Errorf("token %d after %d, %v after the last election", next.Token(), crashed.Token, took)
+		}
+		release(t, next)
+	case err := <-failed:
+		t.Error(err)
+	case <-time.After(time.Minute):
+		t.Error("the waiter hangs")
+	}
 }

@@ -14,116 +14,102 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-const redisTTL = 3 * time.Second
+const redisTTL = 9 * time.Second
 
-// evict writes cache entries until the server has thrown the keys out.
-func evict(tb testing.TB, server *servertest.Redis, keys ...string) {
+// evictAll makes the servers evict every key. None accepts writes again until all are empty, so
+// renewals cannot restore a lease in between.
+func evictAll(tb testing.TB, servers ...*servertest.Redis) {
 	tb.Helper()
-	client := redis.NewClient(&redis.Options{Addr: server.Addr()})
-	defer func() { must(tb, client.Close()) }()
-	server.Command(tb, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
-	for n := 0; ; n++ {
-		left, err := client.Exists(tb.Context(), keys...).Result()
-		must(tb, err)
-		if left == 0 {
-			break
-		}
-		if n == 20_000 {
-			tb.Fatalf("%d of %q are still there", left, keys)
-		}
-		pipe := client.Pipeline()
-		for i := range 200 {
-			pipe.Set(tb.Context(), fmt.Sprint("cache ", n, " ", i), strings.Repeat("x", 2000), 0)
-		}
-		_, err = pipe.Exec(tb.Context())
-		must(tb, err)
+	for _, s := range servers {
+		s.Command(tb, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
+		servertest.Eventually(tb, time.Minute, func() bool { return s.Command(tb, "DBSIZE") == int64(0) }, "eviction of all keys")
 	}
-	server.Command(tb, "CONFIG", "SET", "maxmemory", "0") // and keeps what comes now
+	for _, s := range servers {
+		s.Command(tb, "CONFIG", "SET", "maxmemory", "0")
+	}
 }
 
-var small = []string{"--maxmemory", "4mb", "--appendonly", "no", "--save", ""}
+// awaitOnRedlock waits until each of the servers has the lease. A grant guarantees only a majority.
+func awaitOnRedlock(t *testing.T, lease *piton.Lease, servers ...*servertest.Redis) {
+	t.Helper()
+	for _, s := range servers {
+		servertest.Eventually(t, time.Minute, func() bool {
+			must(t, lease.Err())
+			return s.Command(t, "HGET", "piton:redlock:lock:"+lease.Fence().Lock, "token") == fmt.Sprint(int64(lease.Token()))
+		}, "the lease on ", s.Addr())
+	}
+}
 
-// A server that is a cache, too, throws out a lock that is held and its counter. The
-// check names the setting, the holder is told at its next renewal, and the next token is
-// above what the storage has seen.
-func TestAnEvictedLockIsReportedLost(t *testing.T) {
-	server := servertest.StartRedis(t, small...)
+// Redis evicts a held lock and its counter. Check names the setting, the holder finds out at its
+// next renewal, and the next token is above the high-water mark.
+func TestLongEvictedLockIsReportedLost(t *testing.T) {
+	t.Parallel()
+	server := servertest.StartRedis(t)
 	c := onRedis(t, server.Addr())
-	book := newLedger(t)
-	must(t, book.Seal(t.Context(), piton.Fence{Lock: "a", Token: 1 << 50, Holder: "a holder of the far future"})) // above any clock
-	lease := acquire(t, newLocker(t, c, piton.WithTTL(redisTTL), piton.WithGuards(book)), "a")
-	evict(t, server, "piton:{a}:lock", "piton:{a}:token")
+	store := newLedger(t)
+	must(t, store.Seal(t.Context(), piton.Fence{Lock: "a", Token: 1 << 50, Holder: "a holder of the far future"})) // above any clock
+	lease := acquire(t, newLocker(t, c, piton.WithTTL(redisTTL), piton.WithGuards(store)), "a")
+	evictAll(t, server)
 	if warnings, err := c.Check(t.Context()); err != nil || !strings.Contains(strings.Join(warnings, "\n"), "maxmemory-policy is allkeys-random") {
 		t.Errorf("the check says %q, %v", warnings, err)
 	}
-	at := time.Now()
-	next := acquire(t, newLocker(t, c, piton.WithTTL(redisTTL), piton.WithGuards(book)), "a")
-	if err := book.write(t.Context(), lease.Fence()); !errors.Is(err, piton.ErrStale) || next.Token() <= lease.Token() {
+	next := acquire(t, newLocker(t, c, piton.WithTTL(redisTTL), piton.WithGuards(store)), "a")
+	if err := store.write(t.Context(), lease.Fence()); !errors.Is(err, piton.ErrStale) || next.Token() <= lease.Token() {
 		t.Errorf("a write with token %d after %d was granted: %v", lease.Token(), next.Token(), err)
 	}
-	await(t, lease.Done(), redisTTL/3+time.Second-time.Since(at), "end of the lease")
-	wantLost(t, lease.Err(), piton.ReasonTaken, piton.ReasonMissing)
-	must(t, next.Err(), book.write(t.Context(), next.Fence()))
+	await(t, lease.Done(), redisTTL/2, "loss of the lease")
+	wantLost(t, lease.Err(), piton.ReasonTaken, piton.ReasonMissing, piton.ReasonExpired) // expired if it renewed before next
+	must(t, next.Err(), store.write(t.Context(), next.Fence()))
 	release(t, next)
-	book.check(t)
+	store.check(t)
 }
 
-// One of three servers throws everything out, and the lease lives on; when the others do
-// it, too, the holder is told, and nobody gets a token that was there before.
-func TestEvictionOnRedlock(t *testing.T) {
-	var servers []*servertest.Redis
-	for range 3 {
-		servers = append(servers, servertest.StartRedis(t, small...))
-	}
-	book := newLedger(t)
+// A lease survives eviction on one of three servers. After eviction on the other two it is reported
+// lost, and its token is not reused.
+func TestLongEvictionOnRedlock(t *testing.T) {
+	t.Parallel()
+	servers, addrs := startRedlock(t, 3)
+	store := newLedger(t)
 	locker := func() *piton.Locker {
-		return newLocker(t, onRedlock(t, servers), piton.WithTTL(redisTTL), piton.WithGuards(book))
+		return newLocker(t, onRedlock(t, addrs), piton.WithTTL(redisTTL), piton.WithGuards(store))
 	}
 	lease, other := acquire(t, locker(), "a"), locker()
-	evict(t, servers[0], "piton:redlock:lock:a", "piton:redlock:master")
+	awaitOnRedlock(t, lease, servers...)
+	evictAll(t, servers[0])
 	for start := time.Now(); time.Since(start) < redisTTL; after(t, redisTTL/20) {
 		if next, err := other.TryAcquire(t.Context(), "a"); err == nil {
-			t.Fatalf("token %d was granted while %d lives: %v", next.Token(), lease.Token(), lease.Err())
+			t.Fatalf("token %d was granted while %d is held: %v", next.Token(), lease.Token(), lease.Err())
 		}
 	}
-	must(t, lease.Err(), book.write(t.Context(), lease.Fence()))
-	evict(t, servers[1], "piton:redlock:lock:a", "piton:redlock:master")
-	evict(t, servers[2], "piton:redlock:lock:a", "piton:redlock:master")
-	await(t, lease.Done(), redisTTL, "end of the lease")
+	must(t, lease.Err(), store.write(t.Context(), lease.Fence()))
+	evictAll(t, servers[1:]...)
+	await(t, lease.Done(), redisTTL+time.Second, "loss of the lease")
 	if next, err := other.TryAcquire(t.Context(), "a"); err == nil {
 		if next.Token() <= lease.Token() {
 			t.Errorf("token %d after %d", next.Token(), lease.Token())
 		}
 		release(t, next)
 	} else if errors.Is(err, piton.ErrHeld) {
-		t.Errorf("it is said to be held: %v", err)
+		t.Errorf("an evicted lock is reported held: %v", err)
 	}
-	_ = lease.Release(t.Context()) // nobody knows it any more
-	book.check(t)
+	_ = lease.Release(t.Context()) // already lost
+	store.check(t)
 }
 
-// Servers without a disk are restarted one after the other, and each comes back empty.
-// The lease is written back on each by the renewals, so that nobody else gets the lock
-// although no server is left that granted it.
-func TestServersOfRedlockAreRestartedInTurn(t *testing.T) {
+// Servers without persistence restart one at a time. Renewals restore the lease on each, so no
+// contender gets the lock even though every original copy is gone.
+func TestLongRedlockRollingRestart(t *testing.T) {
+	t.Parallel()
 	several(t, []string{"three", "five"}, func(t *testing.T, n int) {
-		var servers []*servertest.Redis
-		for range 3 + 2*n {
-			servers = append(servers, servertest.StartRedis(t, "--appendonly", "no", "--save", ""))
-		}
-		book := newLedger(t)
-		book.db.SetMaxOpenConns(1)
-		lease := acquire(t, newLocker(t, onRedlock(t, servers), piton.WithTTL(redisTTL), piton.WithGuards(book)), "a")
-		has := func(server *servertest.Redis) bool {
-			return server.Command(t, "HGET", "piton:redlock:lock:a", "token") == fmt.Sprint(int64(lease.Token()))
-		}
-		for i, server := range servers { // one of a bare majority would be missed
-			servertest.Eventually(t, 10*redisTTL, func() bool { return has(server) }, "server ", i+1, " has the lease")
-		}
-		other := newLocker(t, onRedlock(t, servers), piton.WithTTL(redisTTL), piton.WithGuards(book))
+		servers, addrs := startRedlock(t, 3+2*n, "--appendonly", "no")
+		store := newLedger(t)
+		store.db.SetMaxOpenConns(1)
+		lease := acquire(t, newLocker(t, onRedlock(t, addrs), piton.WithTTL(redisTTL), piton.WithGuards(store)), "a")
+		awaitOnRedlock(t, lease, servers...)
+		other := newLocker(t, onRedlock(t, addrs), piton.WithTTL(redisTTL), piton.WithGuards(store))
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		var asked atomic.Int64
+		var attempts atomic.Int64
 		over := make(chan struct{})
 		go func() {
 			defer close(over)
@@ -132,63 +118,57 @@ func TestServersOfRedlockAreRestartedInTurn(t *testing.T) {
 					t.Errorf("token %d was granted while %d was held: %v", next.Token(), lease.Token(), lease.Err())
 					return
 				}
-				asked.Add(1)
+				attempts.Add(1)
 				after(t, 50*time.Millisecond)
 			}
 		}()
-		for i, server := range servers {
+		for _, server := range servers {
 			server.Kill(t)
 			server.Restart(t)
-			servertest.Eventually(t, 10*redisTTL, func() bool {
-				return t.Failed() || lease.Err() != nil || has(server)
-			}, "server ", i+1, " has the lease again")
+			awaitOnRedlock(t, lease, server)
 		}
 		stop()
 		<-over
-		if asked.Load() < 10 {
-			t.Errorf("the other one has asked %d times", asked.Load())
+		if attempts.Load() < 10 {
+			t.Errorf("the contender made only %d attempts", attempts.Load())
 		}
-		must(t, lease.Err(), book.write(t.Context(), lease.Fence()))
+		must(t, lease.Err(), store.write(t.Context(), lease.Fence()))
 		release(t, lease)
 		next := acquire(t, other, "a")
 		if next.Token() <= lease.Token() {
 			t.Errorf("token %d after %d", next.Token(), lease.Token())
 		}
-		must(t, book.write(t.Context(), next.Fence()))
+		must(t, store.write(t.Context(), next.Fence()))
 		release(t, next)
-		book.check(t)
+		store.check(t)
 	})
 }
 
-// The slot of a lock that is held moves to another node of the Cluster. The hold goes on,
-// or is reported lost; others are told that it is held, or that it cannot be said now; and
-// no user ever hears of slots.
-func TestTheSlotOfAHeldLockMoves(t *testing.T) {
-	cluster := servertest.StartRedisCluster(t)
-	var names []string
-	for name := range redisLibraries {
-		names = append(names, name)
-	}
-	several(t, names, func(t *testing.T, n int) {
-		lock := "moved by " + names[n]
-		client := redisLibraries[names[n]](t, redis.UniversalOptions{Addrs: cluster.Addrs()})
-		book := newLedger(t)
-		book.db.SetMaxOpenConns(1)
+// While a held lock's slot migrates, the lease continues or is reported lost, no contender gets in,
+// and no redirection error reaches the caller.
+func TestLongSlotMigrationWhileHeld(t *testing.T) {
+	t.Parallel()
+	cluster := startStableCluster(t)
+	several(t, redisLibraries, func(t *testing.T, n int) {
+		lock := "moved by " + redisLibraries[n]
+		client := redisClients(t, redisLibraries[n], redis.UniversalOptions{Addrs: cluster.Addrs()})
+		store := newLedger(t)
+		store.db.SetMaxOpenConns(1)
 		locker := func() *piton.Locker {
-			return newLocker(t, client(), piton.WithTTL(redisTTL), piton.WithGuards(book))
+			return newLocker(t, client(), piton.WithTTL(redisTTL), piton.WithGuards(store))
 		}
 		lease, other := acquire(t, locker(), lock), locker()
-		ask := func() {
+		contend := func() {
 			t.Helper()
 			next, err := other.TryAcquire(t.Context(), lock)
 			switch {
 			case err == nil:
 				if lease.Err() == nil {
-					t.Errorf("token %d was granted while %d lives", next.Token(), lease.Token())
+					t.Errorf("token %d was granted while %d is held", next.Token(), lease.Token())
 				}
 				release(t, next)
 			case strings.Contains(err.Error(), "CROSSSLOT") || strings.Contains(err.Error(), "MOVED") || strings.Contains(err.Error(), "ASK "):
-				t.Errorf("another one: %v", err)
+				t.Errorf("a contender: %v", err)
 			}
 		}
 		key := "{" + lock + "}"
@@ -199,13 +179,13 @@ func TestTheSlotOfAHeldLockMoves(t *testing.T) {
 		sourceID, targetID := id(source), id(target)
 		target.Command(t, "CLUSTER", "SETSLOT", slot, "IMPORTING", sourceID)
 		source.Command(t, "CLUSTER", "SETSLOT", slot, "MIGRATING", targetID)
-		ask()
+		contend()
 		moved := 0
 		for _, key := range source.Command(t, "CLUSTER", "GETKEYSINSLOT", slot, "100").([]any) {
 			host, port, _ := strings.Cut(target.Addr(), ":")
 			source.Command(t, "MIGRATE", host, port, key.(string), "0", "5000")
 			moved++
-			ask()
+			contend()
 		}
 		for _, node := range cluster.Primaries {
 			node.Command(t, "CLUSTER", "SETSLOT", slot, "NODE", targetID)
@@ -213,21 +193,21 @@ func TestTheSlotOfAHeldLockMoves(t *testing.T) {
 		if moved < 2 {
 			t.Errorf("%d keys were moved; want those of the lock and of its counter", moved)
 		}
-		ask()
-		after(t, redisTTL) // renewals at the new place
-		ask()
+		contend()
+		awaitRenewal(t, lease, time.Now().Add(redisTTL)) // on the new node
+		contend()
 		if err := lease.Err(); err != nil {
 			wantLost(t, err, piton.ReasonExpired, piton.ReasonRenewal)
 		} else {
-			must(t, book.write(t.Context(), lease.Fence()))
+			must(t, store.write(t.Context(), lease.Fence()))
 			release(t, lease)
 		}
 		next := acquire(t, other, lock)
 		if next.Token() <= lease.Token() {
 			t.Errorf("token %d after %d", next.Token(), lease.Token())
 		}
-		must(t, book.write(t.Context(), next.Fence()))
+		must(t, store.write(t.Context(), next.Fence()))
 		release(t, next)
-		book.check(t)
+		store.check(t)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,7 +15,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/internal/faultproxy"
 	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/postgres/pgxlock"
 	"github.com/pitonlock/piton/sqlguard"
@@ -24,13 +22,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// pooled is a SQL coordinator on a pool of connections that its user works with, too.
+// pooled is a SQL coordinator that shares its connection pool with the application.
 type pooled struct {
 	name string
-	// open returns the coordinator, the pool, of at most so many connections, and what
-	// ends all connections to the database but the caller's.
+	// open returns the coordinator, its pool of at most limit connections, and a function that
+	// terminates those connections on the server.
 	open func(t *testing.T, limit int) (c coordinator, db *sql.DB, killAll func())
-	// wait makes a statement of a transaction that takes so long.
+	// wait is a statement that takes 100 ms.
 	wait    string
 	dialect sqlguard.Dialect
 }
@@ -84,19 +82,9 @@ func terminateBackends(t *testing.T) func(db *sql.DB) {
 }
 
 func sqlPool(t *testing.T, backend, dsn string, limit int, kill func(admin *sql.DB)) (coordinator, *sql.DB, func()) {
-	for _, b := range sqlBackends {
-		if b.name == backend {
-			c, err := b.client(dsn)
-			must(t, err, c.Migrate(t.Context()))
-			c.db.SetMaxOpenConns(limit)
-			admin, err := sql.Open(b.driver, dsn)
-			must(t, err)
-			t.Cleanup(func() { must(t, c.Close(), admin.Close()) })
-			return c, c.db, func() { kill(admin) }
-		}
-	}
-	t.Fatalf("no backend %s", backend)
-	return nil, nil, nil
+	c, admin := onSQL(t, backend, migrated(t, backend, dsn)), onSQL(t, backend, dsn)
+	c.db.SetMaxOpenConns(limit)
+	return c, c.db, func() { kill(admin.db) }
 }
 
 func eachPool(t *testing.T, test func(t *testing.T, p pooled)) {
@@ -107,11 +95,11 @@ func eachPool(t *testing.T, test func(t *testing.T, p pooled)) {
 	several(t, names, func(t *testing.T, n int) { test(t, pools[n]) })
 }
 
-// The database ends all connections, again and again, in the middle of guarded
-// transactions. These are rolled back and say so; the lease is in no session, stays what
-// it is, and nobody else gets the lock.
-func TestConnectionsThatTheDatabaseEnds(t *testing.T) {
-	const ttl = 3 * time.Second
+// The database repeatedly terminates all connections during guarded transactions. These fail and
+// roll back, but the lease is not tied to a session and survives.
+func TestLongLeaseSurvivesKilledConnections(t *testing.T) {
+	t.Parallel()
+	const ttl = 12 * time.Second
 	eachPool(t, func(t *testing.T, p pooled) {
 		c, db, killAll := p.open(t, 10)
 		guard, err := sqlguard.New(db, p.dialect)
@@ -152,7 +140,7 @@ func TestConnectionsThatTheDatabaseEnds(t *testing.T) {
 		if rows != 0 {
 			t.Errorf("%d of 10 transactions were committed after their connections were ended", rows)
 		}
-		must(t, until(t, ttl, func() error { // a connection that was ended may be in the pool yet
+		must(t, until(t, ttl, func() error { // the pool may still hold dead connections
 			return guard.Tx(t.Context(), lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 				_, err := tx.ExecContext(ctx, "INSERT INTO written VALUES (10)")
 				return err
@@ -165,14 +153,15 @@ func TestConnectionsThatTheDatabaseEnds(t *testing.T) {
 			t.Errorf("the lease: %v, token %d after %d", lease.Err(), lease.Token(), token)
 		}
 		release(t, lease)
-		must(t, await(t, followed, 2*ttl, "lease for the next"))
+		must(t, await(t, followed, 2*ttl, "lease for the waiter"))
 	})
 }
 
-// Where a lease is a session of the server's, and the session is ended there, the lease
-// is lost at the next renewal and stays lost, and the next one has the lock at once.
-func TestASessionThatIsEndedAtTheServer(t *testing.T) {
-	const ttl = 3 * time.Second
+// On etcd and Consul a lease is a server session. Revoking it frees the lock at once, and the holder
+// loses the lease for good at its next renewal.
+func TestLongRevokedSessionLosesLease(t *testing.T) {
+	t.Parallel()
+	const ttl = 15 * time.Second
 	several(t, []string{"etcdlock", "consullock"}, func(t *testing.T, n int) {
 		var client func() coordinator
 		var end func()
@@ -206,37 +195,37 @@ func TestASessionThatIsEndedAtTheServer(t *testing.T) {
 				must(t, err)
 			}
 		}
-		book := newLedger(t)
-		lease := acquire(t, newLocker(t, client(), piton.WithTTL(ttl), piton.WithGuards(book)), "a")
-		must(t, book.write(t.Context(), lease.Fence()))
-		_, followed, _ := waiting(t, client(), t.Context(), "a", piton.WithTTL(ttl), piton.WithGuards(book))
+		store := newLedger(t)
+		lease := acquire(t, newLocker(t, client(), piton.WithTTL(ttl), piton.WithGuards(store)), "a")
+		must(t, store.write(t.Context(), lease.Fence()))
+		_, followed, _ := waiting(t, client(), t.Context(), "a", piton.WithTTL(ttl), piton.WithGuards(store))
 		end()
-		at := time.Now()
-		next := await(t, followed, 2*time.Second, "lease for the next")
-		if err := book.write(t.Context(), lease.Fence()); !errors.Is(err, piton.ErrStale) || next.Token() <= lease.Token() {
+		sinceRevoke := startStopwatch(t)
+		next := await(t, followed, 3*time.Second, "lease for the waiter")
+		if err := store.write(t.Context(), lease.Fence()); !errors.Is(err, piton.ErrStale) || next.Token() <= lease.Token() {
 			t.Errorf("a write with token %d after %d was granted: %v", lease.Token(), next.Token(), err)
 		}
-		await(t, lease.Done(), ttl/3+time.Second-time.Since(at), "end of the lease")
+		await(t, lease.Done(), ttl/2-sinceRevoke(), "loss of the lease")
 		why := wantLost(t, lease.Err(), piton.ReasonTaken)
 		after(t, ttl/2)
 		if lease.Err() != error(why) {
 			t.Errorf("lost because of %v, and later: %v", why, lease.Err())
 		}
 		wantLost(t, lease.Release(t.Context()), piton.ReasonTaken)
-		must(t, next.Err(), book.write(t.Context(), next.Fence()))
+		must(t, next.Err(), store.write(t.Context(), next.Fence()))
 		release(t, next)
-		book.check(t)
+		store.check(t)
 	})
 }
 
-// Forty leases, each with a query of its own, and forty waiters for one lock, share a
-// pool of ten connections: no lease and no waiter keeps one.
-func TestLeasesAndWaitersKeepNoConnection(t *testing.T) {
+// Forty holders and forty waiters share a pool of ten connections, so none of them may pin one.
+func TestLongLeasesAndWaitersPinNoConnection(t *testing.T) {
 	eachPool(t, func(t *testing.T, p pooled) {
 		c, db, _ := p.open(t, 10)
-		l := newLocker(t, c, piton.WithTTL(10*time.Second))
-		start := time.Now()
-		ctx, stop := context.WithTimeout(t.Context(), 40*time.Second) // or the test would hang
+		l := newLocker(t, c, piton.WithTTL(time.Minute))
+		elapsed := startStopwatch(t)
+		first := acquire(t, newLocker(t, c, piton.WithTTL(time.Minute)), "one lock") // blocks the waiters
+		ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer stop()
 		var all, holding sync.WaitGroup
 		var most atomic.Int64
@@ -249,9 +238,9 @@ func TestLeasesAndWaitersKeepNoConnection(t *testing.T) {
 				err := l.Do(ctx, fmt.Sprint("lock ", n), func(ctx context.Context, _ *piton.Lease) error {
 					held()
 					<-hold
-					began := time.Now()
+					began := elapsed()
 					_, err := db.ExecContext(ctx, p.wait)
-					most.Store(max(most.Load(), int64(time.Since(began))))
+					most.Store(max(most.Load(), int64(elapsed()-began)))
 					return err
 				})
 				if err != nil {
@@ -264,7 +253,6 @@ func TestLeasesAndWaitersKeepNoConnection(t *testing.T) {
 				}
 			})
 		}
-		first := acquire(t, newLocker(t, c), "one lock") // or the waiters would be done
 		holding.Wait()
 		after(t, 200*time.Millisecond)
 		inUse := 0
@@ -278,15 +266,16 @@ func TestLeasesAndWaitersKeepNoConnection(t *testing.T) {
 		close(hold)
 		release(t, first)
 		all.Wait()
-		if took := time.Since(start); took > 30*time.Second || time.Duration(most.Load()) > 2*time.Second { // 4 rounds of 0.1 s
+		if took := elapsed(); took > 30*time.Second || time.Duration(most.Load()) > 2*time.Second { // 4 rounds of 0.1 s
 			t.Errorf("all took %v, the slowest query %v", took, time.Duration(most.Load()))
 		}
 	})
 }
 
-// Behind a pooler that hands each transaction to any connection, ten clients take turns,
-// by push where the server can be reached for it; no session state is left in a connection.
-func TestPushBehindATransactionPooler(t *testing.T) {
+// Ten clients take turns through PgBouncer in transaction mode, with a direct connection for
+// LISTEN. They leave no session state behind.
+func TestLongNotifyBehindTransactionPooler(t *testing.T) {
+	t.Parallel()
 	postgres := servertest.SharedPostgres(t)
 	direct := postgres.NewDatabase(t).DSN()
 	dsn := servertest.StartPgBouncer(t, postgres).Through(t, direct) + "&default_query_exec_mode=exec"
@@ -306,7 +295,7 @@ func TestPushBehindATransactionPooler(t *testing.T) {
 		if n == 0 {
 			must(t, c.Migrate(t.Context()))
 		}
-		l := newLocker(t, c, piton.WithTTL(10*time.Second))
+		l := newLocker(t, c, piton.WithTTL(time.Minute))
 		all.Go(func() {
 			for range 10 {
 				err := l.Do(t.Context(), "a", func(context.Context, *piton.Lease) error {
@@ -328,90 +317,12 @@ func TestPushBehindATransactionPooler(t *testing.T) {
 	must(t, err)
 	defer func() { must(t, admin.Close()) }()
 	var left int
-	must(t, admin.QueryRow("SELECT COUNT(*) FROM pg_locks WHERE locktype = 'advisory'").Scan(&left))
+	must(t, admin.QueryRow(`SELECT COUNT(*) FROM pg_locks JOIN pg_database d ON d.oid = database
+		WHERE locktype = 'advisory' AND datname = current_database()`).Scan(&left))
 	c, err := sqllock.New(admin, sqllock.Postgres)
 	must(t, err)
 	held, err := c.List(t.Context(), "", 0)
 	if left != 0 || len(held) != 0 || turns.Load() != 100 || err != nil {
 		t.Errorf("%d of 100 turns, %d advisory locks and %v are left, %v", turns.Load(), left, held, err)
 	}
-}
-
-// Every call takes longer than a heartbeat, so that calls pile up if anything does.
-// Locks on each coordinator are taken and given back, and nothing is left.
-func TestASlowNetworkLeavesNoGoroutines(t *testing.T) {
-	const oneWay, heartbeat, leases = 60 * time.Millisecond, 100 * time.Millisecond, 5
-	type user struct {
-		part
-		w *ways
-		l *piton.Locker
-	}
-	for _, start := range []func(testing.TB){
-		func(tb testing.TB) { servertest.SharedRedis(tb) }, func(tb testing.TB) { servertest.SharedEtcd(tb) },
-		func(tb testing.TB) { servertest.SharedConsul(tb) }, func(tb testing.TB) { servertest.SharedPostgres(tb) },
-		func(tb testing.TB) { servertest.SharedMariaDB(tb) },
-	} {
-		start(t) // what belongs to it stays
-	}
-	before := runtime.NumGoroutine()
-	t.Run("all", func(t *testing.T) {
-		var users []user
-		for _, one := range remotes {
-			r := one.open(t)
-			w := newWays(t)
-			users = append(users, user{part{t, one.name}, w, newLocker(t, r.behind(t, w), piton.WithTTL(3*time.Second), piton.WithHeartbeat(heartbeat))})
-		}
-		for _, u := range users {
-			release(u, acquire(u, u.l, t.Name()+" first "+u.name)) // connections are open
-			u.w.set(faultproxy.Delay(oneWay), faultproxy.Delay(oneWay))
-		}
-		idle := runtime.NumGoroutine()
-		var all sync.WaitGroup
-		var lost, kept atomic.Int64
-		for _, u := range users {
-			for n := range leases {
-				all.Go(func() {
-					for turn := range 3 {
-						err := u.l.Do(t.Context(), fmt.Sprint(t.Name(), n, turn%2, u.name), func(ctx context.Context, _ *piton.Lease) error {
-							select {
-							case <-ctx.Done(): // two heartbeats have failed
-								lost.Add(1)
-							case <-time.After(4 * heartbeat):
-								kept.Add(1)
-							}
-							return nil
-						})
-						if err != nil && !errors.Is(err, piton.ErrLost) && !errors.Is(err, piton.ErrUnavailable) {
-							u.Error(err)
-						}
-					}
-				})
-			}
-		}
-		most := 0
-		done := make(chan struct{})
-		go func() {
-			all.Wait()
-			close(done)
-		}()
-		for running := true; running; {
-			select {
-			case <-done:
-				running = false
-			case <-time.After(20 * time.Millisecond):
-				most = max(most, runtime.NumGoroutine())
-			}
-		}
-		t.Logf("%d goroutines idle, at most %d; %d leases lost, %d kept", idle, most, lost.Load(), kept.Load())
-		if lost.Load()+kept.Load() < int64(leases*len(users)) {
-			t.Errorf("%d leases were lost and %d kept; want more", lost.Load(), kept.Load())
-		}
-		if per := (most - idle) / (leases * len(users)); per > 20 { // its own, the driver's, and those of its connection and proxy
-			t.Errorf("%d goroutines for each lease", per)
-		}
-		for _, u := range users {
-			u.w.heal()
-		}
-	})
-	servertest.Eventually(t, 20*time.Second, func() bool { return runtime.NumGoroutine() <= before }, "end of the goroutines")
 }

@@ -15,33 +15,33 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/servertest"
-	"github.com/pitonlock/piton/redis/redislock"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
-	setBackTTL = 2 * time.Second  // of leases that are forgotten
-	otherTTL   = 10 * time.Second // of the others
+	lostGrantTTL = 4 * time.Second // for leases that the coordinator loses
+	otherTTL     = time.Minute
 )
 
-// forgetful is a coordinator on servers that a test sets back.
-type forgetful struct {
-	clock  bool // its tokens grow without any memory, too: by a clock, or with each write
-	partly bool // in every other round a server is left that knows the tokens
+// lossyBackend is a coordinator whose state a test can roll back.
+type lossyBackend struct {
+	clock  bool // tokens also grow with a clock or revision, so the test must start far ahead
+	partly bool // in odd rounds, one server keeps its tokens
 	client func() coordinator
-	// remember is called once; back sets the coordinator back to what it was then, or
-	// to nothing, after write, of which it knows nothing afterwards.
-	remember func()
-	back     func(round int, write func())
+
+	// snapshot is called once. rollBack calls write and then returns the coordinator to the
+	// snapshot or to an empty state.
+	snapshot func()
+	rollBack func(round int, write func())
 }
 
-var forgetfuls = []struct {
+var lossyBackends = []struct {
 	name  string
-	start func(t *testing.T) forgetful
+	start func(t *testing.T) lossyBackend
 }{
-	{"consullock", func(t *testing.T) forgetful {
+	{"consullock", func(t *testing.T) lossyBackend {
 		s := servertest.StartConsul(t)
 		admin, err := api.NewClient(&api.Config{Address: s.Addr()})
 		must(t, err)
@@ -49,67 +49,64 @@ var forgetfuls = []struct {
 			_, err := admin.KV().DeleteTree("piton/", nil)
 			must(t, err)
 		})
-		back := f.back
-		f.back = func(n int, write func()) {
-			for range 100 { // a server that starts counts on by some
+		rollBack := f.rollBack
+		f.rollBack = func(n int, write func()) {
+			for range 100 { // stay ahead of the indexes that a restarting server uses up
 				_, err := admin.KV().Put(&api.KVPair{Key: "other"}, nil)
 				must(t, err)
 			}
-			back(n, write)
+			rollBack(n, write)
 		}
 		return f
 	}},
-	{"redlock", func(t *testing.T) forgetful {
-		var servers []*servertest.Redis
-		for range 3 {
-			servers = append(servers, servertest.StartRedis(t, "--appendonly", "no"))
-		}
-		f := forgetful{clock: true, partly: true, remember: func() {}, client: func() coordinator { return onRedlock(t, servers) }}
-		f.back = func(n int, write func()) {
+	{"redlock", func(t *testing.T) lossyBackend {
+		servers, addrs := startRedlock(t, 3, "--appendonly", "no")
+		f := lossyBackend{clock: true, partly: true, snapshot: func() {}, client: func() coordinator { return onRedlock(t, addrs) }}
+		f.rollBack = func(n int, write func()) {
 			write()
 			for _, s := range servers[n%2:] { // all, or a majority
 				s.Kill(t)
 				s.Restart(t)
 			}
 			if n%2 == 1 {
-				operatorDecides(t, servers, f.client())
+				resetRedlock(t, servers, f.client())
 			}
 		}
 		return f
 	}},
-	{"etcdlock", func(t *testing.T) forgetful {
+	{"etcdlock", func(t *testing.T) lossyBackend {
 		s := servertest.StartEtcd(t)
 		return backedUp(t, func() coordinator { return onEtcd(t, s.Endpoint()) }, s.Server, func(t testing.TB) {
 			_, err := onEtcd(t, s.Endpoint()).etcd.Delete(t.Context(), "piton/", clientv3.WithPrefix())
 			must(t, err)
 		})
 	}},
-	{"sqllock on MariaDB", func(t *testing.T) forgetful {
+	{"sqllock on MariaDB", func(t *testing.T) lossyBackend {
 		s := servertest.StartMariaDB(t)
 		db := s.NewDatabase(t)
 		return backedUpAndDumped(t, sqlRemote(t, "mariadb-found-rows", db.DSN()+"?clientFoundRows=true").of(t), s.Server, db)
 	}},
-	{"sqllock on PostgreSQL", func(t *testing.T) forgetful {
+	{"sqllock on PostgreSQL", func(t *testing.T) lossyBackend {
 		s := servertest.StartPostgres(t)
 		db := s.NewDatabase(t)
 		return backedUpAndDumped(t, sqlRemote(t, "postgres-pgx", db.DSN()).of(t), s.Server, db)
 	}},
-	{"pgxlock", func(t *testing.T) forgetful {
+	{"pgxlock", func(t *testing.T) lossyBackend {
 		db := servertest.SharedPostgres(t).NewDatabase(t)
 		return dumped(t, byDSN(t, db.DSN(), onPgx).of(t), db)
 	}},
-	{"redislock that is flushed", func(t *testing.T) forgetful { return flushed(t, "go-redis") }},
-	{"redislock by rueidis that is flushed", func(t *testing.T) forgetful { return flushed(t, "rueidis") }},
-	{"redislock that fails over", func(t *testing.T) forgetful { return failingOver(t, "go-redis") }},
-	{"redislock by rueidis that fails over", func(t *testing.T) forgetful { return failingOver(t, "rueidis") }},
-	{"sqlitelock", func(t *testing.T) forgetful {
+	{"redislock that is flushed", func(t *testing.T) lossyBackend { return flushed(t, "go-redis") }},
+	{"redislock by rueidis that is flushed", func(t *testing.T) lossyBackend { return flushed(t, "rueidis") }},
+	{"redislock that fails over", func(t *testing.T) lossyBackend { return failingOver(t, "go-redis") }},
+	{"redislock by rueidis that fails over", func(t *testing.T) lossyBackend { return failingOver(t, "rueidis") }},
+	{"sqlitelock", func(t *testing.T) lossyBackend {
 		path := filepath.Join(t.TempDir(), "locks.db")
-		return replaced(t, path, func() coordinator { return openFile(t, path) })
+		return replacedFile(t, path, func() coordinator { return openFile(t, path) })
 	}},
-	{"sqllock on SQLite", func(t *testing.T) forgetful {
+	{"sqllock on SQLite", func(t *testing.T) lossyBackend {
 		dsn := sqliteDSN(t)
 		path, _, _ := strings.Cut(strings.TrimPrefix(dsn, "file:"), "?")
-		return replaced(t, path, sqlRemote(t, "sqlite", dsn).of(t))
+		return replacedFile(t, path, sqlRemote(t, "sqlite", dsn).of(t))
 	}},
 }
 
@@ -117,14 +114,13 @@ func (r remote) of(t *testing.T) func() coordinator {
 	return func() coordinator { return r.direct(t) }
 }
 
-// backedUp is set back by a copy of the server's data folder in every fifth round, and
-// otherwise by forget.
-func backedUp(t *testing.T, client func() coordinator, server *servertest.Server, forget func(testing.TB)) forgetful {
+// backedUp rolls back by restoring the data directory in every fifth round, and by forget otherwise.
+func backedUp(t *testing.T, client func() coordinator, server *servertest.Server, forget func(testing.TB)) lossyBackend {
 	var restore func(servertest.TB)
-	return forgetful{
+	return lossyBackend{
 		clock: true, client: client,
-		remember: func() { restore = server.BackUp(t) },
-		back: func(n int, write func()) {
+		snapshot: func() { restore = server.BackUp(t) },
+		rollBack: func(n int, write func()) {
 			write()
 			if n%5 == 0 {
 				restore(t)
@@ -135,102 +131,90 @@ func backedUp(t *testing.T, client func() coordinator, server *servertest.Server
 	}
 }
 
-// dumped is set back by a dump of the database.
-func dumped(t *testing.T, client func() coordinator, db *servertest.Database) forgetful {
+// dumped rolls back by loading a database dump.
+func dumped(t *testing.T, client func() coordinator, db *servertest.Database) lossyBackend {
 	var load func(servertest.TB)
-	return forgetful{
+	return lossyBackend{
 		client:   client,
-		remember: func() { load = db.Dump(t) },
-		back: func(_ int, write func()) {
+		snapshot: func() { load = db.Dump(t) },
+		rollBack: func(_ int, write func()) {
 			write()
 			load(t)
 		},
 	}
 }
 
-// backedUpAndDumped is set back by both.
-func backedUpAndDumped(t *testing.T, client func() coordinator, server *servertest.Server, db *servertest.Database) forgetful {
+// backedUpAndDumped combines backedUp and dumped.
+func backedUpAndDumped(t *testing.T, client func() coordinator, server *servertest.Server, db *servertest.Database) lossyBackend {
 	f := dumped(t, client, db)
-	copied := backedUp(t, client, server, func(testing.TB) { f.back(0, func() {}) })
-	return forgetful{
+	copied := backedUp(t, client, server, func(testing.TB) { f.rollBack(0, func() {}) })
+	return lossyBackend{
 		client: client,
-		remember: func() {
-			f.remember()
-			copied.remember()
+		snapshot: func() {
+			f.snapshot()
+			copied.snapshot()
 		},
-		back: copied.back,
+		rollBack: copied.rollBack,
 	}
 }
 
-func flushed(t *testing.T, library string) forgetful {
+func flushed(t *testing.T, library string) lossyBackend {
 	s := servertest.StartRedis(t)
-	client := redisLibraries[library](t, redis.UniversalOptions{Addrs: []string{s.Addr()}})
-	return forgetful{
-		clock: true, remember: func() {},
-		client: func() coordinator { return client().(coordinator) },
-		back: func(_ int, write func()) {
+	return lossyBackend{
+		clock: true, snapshot: func() {},
+		client: redisClients(t, library, redis.UniversalOptions{Addrs: []string{s.Addr()}}),
+		rollBack: func(_ int, write func()) {
 			write()
 			s.Command(t, "FLUSHALL")
 		},
 	}
 }
 
-// failingOver is a primary that is replaced by its replica, which becomes the next
-// primary, and so on; clients always find the present one.
-func failingOver(t *testing.T, library string) forgetful {
+// failingOver rolls back by promoting a lagging replica. Clients always dial the current primary.
+func failingOver(t *testing.T, library string) lossyBackend {
 	pair := servertest.StartRedisPair(t)
 	var primary atomic.Value
 	primary.Store(pair.Primary.Addr())
 	dial := func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", primary.Load().(string))
 	}
-	return forgetful{
-		clock: true, remember: func() {},
+	return lossyBackend{
+		clock: true, snapshot: func() {},
 		client: func() coordinator {
 			if library == "go-redis" {
-				client := redis.NewClient(&redis.Options{ContextTimeoutEnabled: true, Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }})
-				c, err := redislock.New(client)
-				must(t, err)
-				t.Cleanup(func() { must(t, c.Close(), client.Close()) })
-				return c
+				return onGoRedis(t, redis.UniversalOptions{
+					Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+				})
 			}
-			client, err := rueidis.NewClient(rueidis.ClientOption{
+			return onRueidis(t, rueidis.ClientOption{
 				InitAddress: []string{pair.Primary.Addr()}, ForceSingleClient: true,
 				DialCtxFn: func(ctx context.Context, _ string, _ *net.Dialer, _ *tls.Config) (net.Conn, error) { return dial(ctx) },
 			})
-			must(t, err)
-			c, err := redislock.NewRueidis(client)
-			must(t, err)
-			t.Cleanup(func() {
-				must(t, c.Close())
-				client.Close()
-			})
-			return c
 		},
-		back: func(_ int, write func()) {
+		rollBack: func(_ int, write func()) {
 			pair.LoseWrites(t, write)
 			primary.Store(pair.Primary.Addr())
 		},
 	}
 }
 
-// replaced is a file that is replaced by an older copy, as one does when the processes
-// that use it have ended. The file's own coordinator notices it by itself.
-func replaced(t *testing.T, path string, open func() coordinator) forgetful {
+// replacedFile rolls back by replacing the SQLite file with an older copy. sqllock clients are closed
+// first; sqlitelock detects the replacement itself.
+func replacedFile(t *testing.T, path string, open func() coordinator) lossyBackend {
 	var users []coordinator
 	kept := path + ".kept"
-	return forgetful{
+	return lossyBackend{
 		client: func() coordinator {
 			c := open()
 			users = append(users, c)
 			return c
 		},
-		remember: func() {
+		snapshot: func() {
 			db := openSQLite(t, path)
 			_, err := db.Exec("VACUUM INTO '" + kept + "'")
 			must(t, err)
 		},
-		back: func(_ int, write func()) {
+		rollBack: func(_ int, write func()) {
 			write()
 			for _, c := range users {
 				if sql, ok := c.(sqlClient); ok {
@@ -250,36 +234,35 @@ func replaced(t *testing.T, path string, open func() coordinator) forgetful {
 	}
 }
 
-// operatorDecides lets servers begin anew of which a majority has forgotten everything:
-// nobody is granted anything before that, and nobody is said to hold.
-func operatorDecides(t *testing.T, servers []*servertest.Redis, c coordinator) {
+// resetRedlock checks that Acquire fails after a majority lost its data, and then performs the
+// documented recovery.
+func resetRedlock(t *testing.T, servers []*servertest.Redis, c coordinator) {
 	t.Helper()
-	if g, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "too early", TTL: setBackTTL}); err == nil || errors.Is(err, piton.ErrHeld) {
-		t.Errorf("a majority without memory: %v, %v; want an error", g, err)
+	if g, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "too early", TTL: lostGrantTTL}); err == nil || errors.Is(err, piton.ErrHeld) {
+		t.Errorf("after a majority lost its data: %v, %v; want an error", g, err)
 	}
-	servertest.Eventually(t, 2*setBackTTL, func() bool {
+	servertest.Eventually(t, time.Minute, func() bool {
 		return servers[0].Command(t, "EXISTS", "piton:redlock:lock:a") == int64(0)
-	}, "the end of what is left of the lease")
+	}, "expiry of the lease on the remaining server")
 	for _, s := range servers {
 		s.Command(t, "DEL", "piton:redlock:master")
 	}
 }
 
-// The coordinator forgets an acquisition ten times: by a failover, a flush, a restored
-// backup. Each time it grants a token that was there before, or a smaller one; the
-// sealed storage notices it and has it lifted, so that the token which is handed out is
-// above all that it has seen, and the holder that was forgotten is refused and told.
-func TestACoordinatorIsSetBackTenTimes(t *testing.T) {
+// The coordinator loses a grant ten times, through failover, flush or restore, and then issues an
+// old token. The seal must raise it above the high-water mark, and the earlier holder must be
+// rejected. The test is too CPU-heavy to run beside those with short TTLs.
+func TestLongTokensHealAfterDataLoss(t *testing.T) {
 	var names []string
-	for _, f := range forgetfuls {
+	for _, f := range lossyBackends {
 		names = append(names, f.name)
 	}
 	several(t, names, func(t *testing.T, n int) {
 		const lock, rounds = "a", 10
-		f := forgetfuls[n].start(t)
-		book := newLedger(t)
+		f := lossyBackends[n].start(t)
+		store := newLedger(t)
 		if f.clock {
-			must(t, book.Seal(t.Context(), piton.Fence{Lock: lock, Token: 1 << 50, Holder: "a holder of the far future"}))
+			must(t, store.Seal(t.Context(), piton.Fence{Lock: lock, Token: 1 << 50, Holder: "a holder of the far future"}))
 		}
 		var last piton.Token
 		take := func(l *piton.Locker) *piton.Lease {
@@ -289,24 +272,24 @@ func TestACoordinatorIsSetBackTenTimes(t *testing.T) {
 				t.Errorf("token %d after %d", lease.Token(), last)
 			}
 			last = lease.Token()
-			must(t, book.write(t.Context(), lease.Fence()))
+			must(t, store.write(t.Context(), lease.Fence()))
 			return lease
 		}
-		release(t, take(newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(book))))
-		f.remember()
+		release(t, take(newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(store))))
+		f.snapshot()
 		var forgotten []*piton.Lease
 		for round := range rounds {
-			before := newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(book))
-			for range round % 3 { // or the first token afterwards is the same
+			before := newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(store))
+			for range round % 3 { // vary how far the counter falls behind
 				release(t, take(before))
 			}
-			holder := newLocker(t, f.client(), piton.WithTTL(setBackTTL), piton.WithGuards(book))
+			holder := newLocker(t, f.client(), piton.WithTTL(lostGrantTTL), piton.WithGuards(store))
 			var older *piton.Lease
-			f.back(round, func() { older = take(holder) })
+			f.rollBack(round, func() { older = take(holder) })
 			forgotten = append(forgotten, older)
 
 			repairs := make(chan piton.Event, 10)
-			next := take(newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(book), piton.WithObserver(func(e piton.Event) {
+			next := take(newLocker(t, f.client(), piton.WithTTL(otherTTL), piton.WithGuards(store), piton.WithObserver(func(e piton.Event) {
 				if e.Kind == piton.EventRepaired {
 					repairs <- e
 				}
@@ -314,22 +297,22 @@ func TestACoordinatorIsSetBackTenTimes(t *testing.T) {
 			var seal, write *piton.StaleError
 			if len(repairs) == 0 {
 				if !f.partly || round%2 == 0 {
-					t.Fatalf("round %d: token %d after %d without a repair: the coordinator has forgotten nothing", round, next.Token(), older.Token())
+					t.Fatalf("round %d: token %d after %d needed no repair, so no data was lost", round, next.Token(), older.Token())
 				}
 			} else if e := <-repairs; !errors.As(e.Err, &seal) || seal.Mark != older.Fence() || e.Token != next.Token() {
 				t.Errorf("round %d: repaired to %d because of %v; want %d and the mark %v", round, e.Token, e.Err, next.Token(), older.Fence())
 			}
-			if err := book.write(t.Context(), older.Fence()); !errors.As(err, &write) || write.Mark != next.Fence() {
-				t.Errorf("round %d: a write of the holder that was forgotten: %v", round, err)
+			if err := store.write(t.Context(), older.Fence()); !errors.As(err, &write) || write.Mark != next.Fence() {
+				t.Errorf("round %d: write by the stale holder: %v", round, err)
 			}
-			must(t, next.Err(), book.write(t.Context(), next.Fence()))
+			must(t, next.Err(), store.write(t.Context(), next.Fence()))
 			release(t, next)
 		}
 		for _, lease := range forgotten {
-			await(t, lease.Done(), setBackTTL, "end of a lease that was forgotten")
+			await(t, lease.Done(), lostGrantTTL+time.Second, "loss of a stale lease")
 			wantLost(t, lease.Err(), piton.ReasonTaken, piton.ReasonMissing, piton.ReasonExpired, piton.ReasonRenewal)
 		}
-		if rows := book.check(t); rows < 1+3*rounds {
+		if rows := store.check(t); rows < 1+3*rounds {
 			t.Errorf("%d writes were accepted", rows)
 		}
 	})

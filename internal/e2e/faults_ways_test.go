@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,21 +22,22 @@ import (
 	"github.com/pitonlock/piton/postgres/pgxlock"
 	"github.com/pitonlock/piton/redis/redislock"
 	"github.com/pitonlock/piton/redis/redlock"
+	"github.com/pitonlock/piton/sqllock"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 )
 
-// ways are the connections of one client to all servers of its coordinator, which a
-// test breaks together.
-type ways struct {
+// network routes one client's connections through fault proxies, so that a test can break all of
+// them at once.
+type network struct {
 	mu      sync.Mutex
 	proxies map[string]*faultproxy.Proxy // by the server's address
 	modes   [2]faultproxy.Mode
 	seen    func(faultproxy.Direction)
 }
 
-// to is the address of the proxy to a server.
-func (w *ways) to(addr string) (string, error) {
+// proxyFor returns the address of the proxy for a server, starting it if necessary.
+func (w *network) proxyFor(addr string) (string, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p := w.proxies[addr]; p != nil {
@@ -50,7 +52,7 @@ func (w *ways) to(addr string) (string, error) {
 	return p.Addr(), nil
 }
 
-func (w *ways) prepare(p *faultproxy.Proxy) {
+func (w *network) prepare(p *faultproxy.Proxy) {
 	if seen := w.seen; seen != nil {
 		p.OnData(func(dir faultproxy.Direction, _ []byte) { seen(dir) })
 	} else {
@@ -60,9 +62,8 @@ func (w *ways) prepare(p *faultproxy.Proxy) {
 	p.Set(faultproxy.ToClient, w.modes[faultproxy.ToClient])
 }
 
-// set sets the fault of each direction, also of connections to servers that are yet
-// to be met.
-func (w *ways) set(toServer, toClient faultproxy.Mode) {
+// set sets the fault for each direction, including on proxies that are started later.
+func (w *network) set(toServer, toClient faultproxy.Mode) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.modes = [2]faultproxy.Mode{faultproxy.ToServer: toServer, faultproxy.ToClient: toClient}
@@ -72,9 +73,9 @@ func (w *ways) set(toServer, toClient faultproxy.Mode) {
 	}
 }
 
-func (w *ways) heal() { w.set(faultproxy.Pass, faultproxy.Pass) }
+func (w *network) heal() { w.set(faultproxy.Pass, faultproxy.Pass) }
 
-func (w *ways) resetAll() {
+func (w *network) resetAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range w.proxies {
@@ -83,7 +84,7 @@ func (w *ways) resetAll() {
 }
 
 // watch calls seen whenever bytes arrive, until it is called with nil.
-func (w *ways) watch(seen func(faultproxy.Direction)) {
+func (w *network) watch(seen func(faultproxy.Direction)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen = seen
@@ -92,8 +93,8 @@ func (w *ways) watch(seen func(faultproxy.Direction)) {
 	}
 }
 
-// requests returns a channel that tells of bytes on their way to the servers.
-func (w *ways) requests() <-chan struct{} {
+// requests returns a channel that is signaled when the client sends data.
+func (w *network) requests() <-chan struct{} {
 	requests := make(chan struct{}, 1)
 	w.watch(func(dir faultproxy.Direction) {
 		if dir == faultproxy.ToServer {
@@ -106,8 +107,8 @@ func (w *ways) requests() <-chan struct{} {
 	return requests
 }
 
-func newWays(tb testing.TB) *ways {
-	w := &ways{proxies: map[string]*faultproxy.Proxy{}}
+func newNetwork(tb testing.TB) *network {
+	w := &network{proxies: map[string]*faultproxy.Proxy{}}
 	tb.Cleanup(func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -118,23 +119,23 @@ func newWays(tb testing.TB) *ways {
 	return w
 }
 
-// remote is a coordinator on real servers.
+// remote is a running coordinator backend.
 type remote struct {
-	name  string
-	twice bool // a grant may last twice its TTL
-	late  time.Duration
-	// behind opens a client whose connections go by ways; direct one that has nothing
-	// to do with them.
-	behind func(tb testing.TB, w *ways) coordinator
+	name        string
+	doubleTTL   bool // a grant may last twice its TTL
+	expiryDelay time.Duration
+
+	// behind opens a client that connects through w. direct opens one that bypasses it.
+	behind func(tb testing.TB, w *network) coordinator
 	direct func(tb testing.TB) coordinator
 }
 
-// ends is how long a grant lasts at most that is not renewed.
-func (r remote) ends(ttl time.Duration) time.Duration {
-	if r.twice {
+// maxLifetime returns how long a grant can last without renewal.
+func (r remote) maxLifetime(ttl time.Duration) time.Duration {
+	if r.doubleTTL {
 		ttl *= 2
 	}
-	return ttl + r.late
+	return ttl + r.expiryDelay
 }
 
 type startRemote struct {
@@ -142,56 +143,29 @@ type startRemote struct {
 	open func(t *testing.T) remote
 }
 
-// remotes are all coordinators that are reached over a network, each made for the
-// test that calls open. Locks of several tests may meet at a server.
+// remotes lists the coordinators that are reached over a network. Some share their server with
+// other tests, so lock names must be unique.
 var remotes = []startRemote{
 	{"redislock", func(t *testing.T) remote {
 		return redisRemote(redis.UniversalOptions{Addrs: []string{servertest.SharedRedis(t).Addr()}})
 	}},
 	{"redislock by rueidis", func(t *testing.T) remote {
-		addr := servertest.SharedRedis(t).Addr()
-		open := func(tb testing.TB, addr string) coordinator {
-			client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
-			must(tb, err)
-			c, err := redislock.NewRueidis(client)
-			must(tb, err)
-			tb.Cleanup(func() {
-				must(tb, c.Close())
-				client.Close()
-			})
-			return c
-		}
-		return byAddress([]string{addr}, func(tb testing.TB, addrs []string) coordinator { return open(tb, addrs[0]) })
+		return byAddress([]string{servertest.SharedRedis(t).Addr()}, func(tb testing.TB, addrs []string) coordinator {
+			return onRueidis(tb, rueidis.ClientOption{InitAddress: addrs})
+		})
 	}},
 	{"redlock", func(t *testing.T) remote {
-		var addrs []string
-		for range 3 {
-			addrs = append(addrs, servertest.StartRedis(t).Addr())
-		}
-		return byAddress(addrs, func(tb testing.TB, addrs []string) coordinator {
-			var clients []redis.UniversalClient
-			for _, addr := range addrs {
-				clients = append(clients, redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true}))
-			}
-			c, err := redlock.New(clients)
-			must(tb, err)
-			tb.Cleanup(func() {
-				must(tb, c.Close())
-				for _, client := range clients {
-					must(tb, client.Close())
-				}
-			})
-			return c
-		})
+		_, addrs := startRedlock(t, 3)
+		return byAddress(addrs, onRedlock)
 	}},
 	{"etcdlock", func(t *testing.T) remote {
 		r := byAddress([]string{servertest.SharedEtcd(t).Addr()}, func(tb testing.TB, addrs []string) coordinator { return onEtcd(tb, "http://"+addrs[0]) })
-		r.late = time.Second
+		r.expiryDelay = time.Second
 		return r
 	}},
 	{"consullock", func(t *testing.T) remote {
 		r := byAddress([]string{servertest.SharedConsul(t).Addr()}, func(tb testing.TB, addrs []string) coordinator { return onConsul(tb, addrs[0]) })
-		r.twice, r.late = true, time.Second
+		r.doubleTTL, r.expiryDelay = true, time.Second
 		return r
 	}},
 	{"sqllock on PostgreSQL", func(t *testing.T) remote {
@@ -205,8 +179,8 @@ var remotes = []startRemote{
 	}},
 }
 
-// several runs subtests at once, of which four go on at a time: mostly they wait, so
-// that two processors do not limit them.
+// several runs up to four subtests at a time, regardless of -parallel, and waits for them. It is
+// for subtests that mostly wait.
 func several(t *testing.T, names []string, test func(t *testing.T, n int)) {
 	slots := make(chan struct{}, 4)
 	var all sync.WaitGroup
@@ -220,9 +194,9 @@ func several(t *testing.T, names []string, test func(t *testing.T, n int)) {
 	all.Wait()
 }
 
-// eachRemote runs a test on all of them, and on more.
+// eachRemote runs test on remotes and on more.
 func eachRemote(t *testing.T, test func(t *testing.T, r remote), more ...startRemote) {
-	starts := slices.Concat(more, remotes) // those that start longest come first
+	starts := slices.Concat(more, remotes) // the slowest to start come first
 	var names []string
 	for _, one := range starts {
 		names = append(names, one.name)
@@ -234,14 +208,14 @@ func eachRemote(t *testing.T, test func(t *testing.T, r remote), more ...startRe
 	})
 }
 
-// byAddress is a coordinator whose clients are told the addresses of its servers.
+// byAddress returns a remote whose clients connect only to the given addresses.
 func byAddress(addrs []string, open func(tb testing.TB, addrs []string) coordinator) remote {
 	return remote{
 		direct: func(tb testing.TB) coordinator { return open(tb, addrs) },
-		behind: func(tb testing.TB, w *ways) coordinator {
+		behind: func(tb testing.TB, w *network) coordinator {
 			var by []string
 			for _, addr := range addrs {
-				proxy, err := w.to(addr)
+				proxy, err := w.proxyFor(addr)
 				must(tb, err)
 				by = append(by, proxy)
 			}
@@ -262,41 +236,115 @@ func byDSN(t *testing.T, dsn string, open func(tb testing.TB, dsn string) coordi
 }
 
 func sqlRemote(t *testing.T, backend, dsn string) remote {
-	for _, b := range sqlBackends {
-		if b.name == backend {
-			return byDSN(t, dsn, func(tb testing.TB, dsn string) coordinator {
-				c, err := b.client(dsn)
-				must(tb, err)
-				tb.Cleanup(func() { must(tb, c.Close()) })
-				return c
-			})
-		}
-	}
-	t.Fatalf("no backend %s", backend)
-	return remote{}
+	return byDSN(t, dsn, func(tb testing.TB, dsn string) coordinator { return onSQL(tb, backend, dsn) })
 }
 
-// redisRemote is a coordinator on servers that tell clients the addresses of others.
+func sqlBackendNamed(name string) sqlBackend {
+	return sqlBackends[slices.IndexFunc(sqlBackends, func(b sqlBackend) bool { return b.name == name })]
+}
+
+func onSQL(tb testing.TB, backend, dsn string, opts ...sqllock.Option) sqlClient {
+	tb.Helper()
+	c, err := sqlBackendNamed(backend).client(dsn, opts...)
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, c.Close()) })
+	return c
+}
+
+// migrated creates the lock tables and returns dsn.
+func migrated(t *testing.T, backend, dsn string) string {
+	t.Helper()
+	c, err := sqlBackendNamed(backend).client(dsn)
+	must(t, err, c.Migrate(t.Context()), c.Close())
+	return dsn
+}
+
+// sqlClients creates the lock tables and returns a function that opens a client.
+func sqlClients(t *testing.T, backend, dsn string, opts ...sqllock.Option) func() coordinator {
+	migrated(t, backend, dsn)
+	return func() coordinator { return onSQL(t, backend, dsn, opts...) }
+}
+
+// redisRemote proxies in the dialer, because Sentinel and Cluster clients discover more addresses.
 func redisRemote(o redis.UniversalOptions) remote {
-	open := func(tb testing.TB, w *ways) coordinator {
+	open := func(tb testing.TB, w *network) coordinator {
 		o := o
-		o.ContextTimeoutEnabled = true
 		if w != nil {
 			o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				proxy, err := w.to(addr)
+				proxy, err := w.proxyFor(addr)
 				if err != nil {
 					return nil, err
 				}
 				return (&net.Dialer{}).DialContext(ctx, network, proxy)
 			}
 		}
-		client := redis.NewUniversalClient(&o)
-		c, err := redislock.New(client)
-		must(tb, err)
-		tb.Cleanup(func() { must(tb, c.Close(), client.Close()) })
-		return c
+		return onGoRedis(tb, o)
 	}
 	return remote{behind: open, direct: func(tb testing.TB) coordinator { return open(tb, nil) }}
+}
+
+func onGoRedis(tb testing.TB, o redis.UniversalOptions) coordinator {
+	tb.Helper()
+	o.ContextTimeoutEnabled = true
+	client := redis.NewUniversalClient(&o)
+	c, err := redislock.New(client)
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, c.Close(), client.Close()) })
+	return c
+}
+
+func onRueidis(tb testing.TB, o rueidis.ClientOption) coordinator {
+	tb.Helper()
+	client, err := rueidis.NewClient(o)
+	must(tb, err)
+	tb.Cleanup(client.Close)
+	c, err := redislock.NewRueidis(client)
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, c.Close()) })
+	return c
+}
+
+var redisLibraries = []string{"go-redis", "rueidis"}
+
+// redisClients returns a function that opens a client with one of redisLibraries.
+func redisClients(t *testing.T, library string, o redis.UniversalOptions) func() coordinator {
+	return func() coordinator {
+		if library == "go-redis" {
+			return onGoRedis(t, o)
+		}
+		return onRueidis(t, rueidis.ClientOption{InitAddress: o.Addrs, Sentinel: rueidis.SentinelOption{MasterSet: o.MasterName}})
+	}
+}
+
+// startStableCluster starts a Redis Cluster that never fails over, however slow its nodes are.
+func startStableCluster(t *testing.T) *servertest.RedisCluster {
+	cluster := servertest.StartRedisCluster(t)
+	for _, node := range cluster.Nodes() {
+		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
+	}
+	return cluster
+}
+
+func startRedlock(t *testing.T, n int, args ...string) (servers []*servertest.Redis, addrs []string) {
+	for range n {
+		s := servertest.StartRedis(t, args...)
+		servers, addrs = append(servers, s), append(addrs, s.Addr())
+	}
+	return servers, addrs
+}
+
+func onRedlock(tb testing.TB, addrs []string) coordinator {
+	tb.Helper()
+	var clients []redis.UniversalClient
+	for _, addr := range addrs {
+		client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: true})
+		tb.Cleanup(func() { must(tb, client.Close()) })
+		clients = append(clients, client)
+	}
+	c, err := redlock.New(clients)
+	must(tb, err)
+	tb.Cleanup(func() { must(tb, c.Close()) })
+	return c
 }
 
 func onConsul(tb testing.TB, addr string) coordinator {
@@ -323,54 +371,80 @@ func onPgx(tb testing.TB, dsn string) coordinator {
 	return c
 }
 
-// part is one of several parts of a test that run at once; its failures have its name.
-type part struct {
+// labeledTB prefixes failures with the name of one concurrent part of a test.
+type labeledTB struct {
 	testing.TB
 	name string
 }
 
-func (p part) Error(args ...any) {
+func (p labeledTB) Error(args ...any) {
 	p.Helper()
 	p.TB.Errorf("%s: %s", p.name, fmt.Sprint(args...))
 }
 
-func (p part) Errorf(format string, args ...any) {
+func (p labeledTB) Errorf(format string, args ...any) {
 	p.Helper()
 	p.TB.Errorf("%s: "+format, append([]any{p.name}, args...)...)
 }
 
-func (p part) Fatal(args ...any) {
+func (p labeledTB) Fatal(args ...any) {
 	p.Helper()
 	p.Error(args...)
 	p.FailNow()
 }
 
-func (p part) Fatalf(format string, args ...any) {
+func (p labeledTB) Fatalf(format string, args ...any) {
 	p.Helper()
 	p.Errorf(format, args...)
 	p.FailNow()
 }
 
-// await returns what comes within the time.
-func await[T any](tb testing.TB, c <-chan T, within time.Duration, what string) T {
-	tb.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(within):
-		tb.Fatalf("no %s within %v", what, within)
-		panic("not reached")
-	}
+const stopwatchTick = 10 * time.Millisecond
+
+// startStopwatch returns a function that reports the elapsed time minus scheduling delays. It
+// counts short sleeps, so it follows real time on an idle machine and slows down on a busy one.
+// Use it for upper bounds only.
+func startStopwatch(tb testing.TB) (elapsed func() time.Duration) {
+	var ticks atomic.Int64
+	ctx := tb.Context()
+	go func() {
+		for ctx.Err() == nil {
+			<-time.After(stopwatchTick)
+			ticks.Add(1)
+		}
+	}()
+	return func() time.Duration { return time.Duration(ticks.Load()) * stopwatchTick }
 }
 
-// expectHeld demands that another one is refused as long as the lock is held.
+// await receives from c or fails the test. Like a stopwatch, it does not count scheduling delays
+// toward the timeout.
+func await[T any](tb testing.TB, c <-chan T, within time.Duration, what string) T {
+	tb.Helper()
+	for range max(within/stopwatchTick, 1) {
+		select {
+		case v := <-c:
+			return v
+		case <-time.After(stopwatchTick):
+		}
+	}
+	tb.Fatalf("no %s within %v", what, within)
+	panic("unreachable")
+}
+
+// awaitRenewal waits until the lease's deadline is later than past, or the lease is lost.
+func awaitRenewal(tb testing.TB, lease *piton.Lease, past time.Time) {
+	tb.Helper()
+	servertest.Eventually(tb, time.Minute, func() bool { return lease.Err() != nil || lease.Until().After(past) }, "a renewal")
+}
+
+// expectHeld checks that l cannot acquire lock because it is held.
 func expectHeld(tb testing.TB, l *piton.Locker, lock string) {
 	tb.Helper()
 	lease, err := l.TryAcquire(tb.Context(), lock)
 	if err == nil {
-		tb.Errorf("another one got the lock with token %d", lease.Token())
+		tb.Errorf("a contender got the lock with token %d", lease.Token())
 		release(tb, lease)
 	} else if !errors.Is(err, piton.ErrHeld) {
-		tb.Errorf("another one got: %v", err)
+		tb.Errorf("a contender got: %v", err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 func init() { helpers["queue-waiter"] = queueWaiter }
 
-// queueWaiter waits for the lock "queue", says its token, and gives it back.
+// queueWaiter acquires the lock "queue", prints its token and releases it.
 func queueWaiter() error {
 	c, err := openFor(os.Getenv("WAITER_KIND"), []string{os.Getenv("WAITER_ADDR")})
 	if err != nil {
@@ -63,7 +63,7 @@ func (w queueProcess) kill(t *testing.T) {
 func (w queueProcess) wantServedAfter(t *testing.T, n int, last piton.Token) piton.Token {
 	t.Helper()
 	if !w.lines.Scan() {
-		t.Fatalf("waiter %d ended without a word: %v", n, w.cmd.Wait())
+		t.Fatalf("waiter %d exited without output: %v", n, w.cmd.Wait())
 	}
 	token, err := strconv.ParseInt(w.lines.Text(), 10, 64)
 	must(t, err)
@@ -73,9 +73,9 @@ func (w queueProcess) wantServedAfter(t *testing.T, n int, last piton.Token) pit
 	return piton.Token(token)
 }
 
-// Of the processes that wait for a lock on Consul, some are killed. The others are served
-// in order, and each that is gone costs them the claim time, not what its session has left.
-func TestKilledWaitersOnConsul(t *testing.T) {
+// Surviving waiters are served in order. A killed one costs them the claim time, not the rest of
+// its session's TTL.
+func TestLongKilledWaitersOnConsul(t *testing.T) {
 	const waiters = 12
 	gone := []int{0, 5, 9}
 	addr := servertest.StartConsul(t).Addr()
@@ -85,16 +85,16 @@ func TestKilledWaitersOnConsul(t *testing.T) {
 	var all []queueProcess
 	for n := range waiters {
 		all = append(all, startQueueWaiter(t, "consullock", addr))
-		servertest.Eventually(t, 30*time.Second, func() bool {
-			places, _, err := consul.KV().Keys("piton/lock/queue/wait-", "", nil)
+		servertest.Eventually(t, time.Minute, func() bool {
+			queue, _, err := consul.KV().Keys("piton/lock/queue/wait-", "", nil)
 			must(t, err)
-			return len(places) == n+1
+			return len(queue) == n+1
 		}, "a place in the queue")
 	}
 	for _, n := range gone {
 		all[n].kill(t)
 	}
-	began := time.Now()
+	elapsed := startStopwatch(t)
 	release(t, holder)
 	last := holder.Token()
 	for n, w := range all {
@@ -102,9 +102,9 @@ func TestKilledWaitersOnConsul(t *testing.T) {
 			last = w.wantServedAfter(t, n, last)
 		}
 	}
-	took := time.Since(began)
+	took := elapsed()
 	t.Logf("%d hand-offs in %v", waiters-len(gone), took.Round(time.Millisecond))
-	if took > 20*time.Second { // of a busy machine; the sessions last for a minute
+	if took > 20*time.Second { // sessions last a minute
 		t.Errorf("it took %v", took)
 	}
 	for n, w := range all {
@@ -114,17 +114,16 @@ func TestKilledWaitersOnConsul(t *testing.T) {
 	}
 }
 
-// A hundred processes wait for one lock, and thirty of them are killed meanwhile. The
-// others are served in the order of their arrival, with few commands for each, and
-// those that are gone cost them no more than the time in which one has to claim.
-func TestAHundredProcessesWait(t *testing.T) {
+// Of 100 waiting processes, 30 are killed. The others are served in arrival order, with few
+// commands each and without waiting for the dead.
+func TestLongKilledWaitersOnRedis(t *testing.T) {
 	const waiters, killed = 100, 30
 	server := servertest.StartRedis(t)
 	holder := acquire(t, newLocker(t, onRedis(t, server.Addr()), piton.WithTTL(time.Minute)), "queue")
 	var all []queueProcess
 	for n := range waiters {
 		all = append(all, startQueueWaiter(t, "redislock", server.Addr()))
-		servertest.Eventually(t, 30*time.Second, func() bool {
+		servertest.Eventually(t, time.Minute, func() bool {
 			return server.Command(t, "ZCARD", "piton:{queue}:queue") == int64(n+1)
 		}, "a place in the queue")
 	}
@@ -133,7 +132,7 @@ func TestAHundredProcessesWait(t *testing.T) {
 		all[n].kill(t)
 	}
 	scripts := scriptsRun(t, server)
-	began := time.Now()
+	began, elapsed := time.Now(), startStopwatch(t)
 	release(t, holder)
 	last := holder.Token()
 	for n, w := range all {
@@ -141,7 +140,7 @@ func TestAHundredProcessesWait(t *testing.T) {
 			last = w.wantServedAfter(t, n, last)
 		}
 	}
-	took := time.Since(began)
+	took := elapsed()
 	for n, w := range all {
 		if !slices.Contains(gone, n) {
 			must(t, w.cmd.Wait())
@@ -149,10 +148,11 @@ func TestAHundredProcessesWait(t *testing.T) {
 	}
 	perHandOff := float64(scriptsRun(t, server)-scripts) / (waiters - killed)
 	t.Logf("%d hand-offs in %v, %.1f scripts for each", waiters-killed, took.Round(time.Millisecond), perHandOff)
-	if perHandOff > 4 {
-		t.Errorf("%.1f scripts for each hand-off; want at most 4", perHandOff)
+	polls := float64(time.Since(began) / (5 * time.Second)) // that each waiter makes on its own
+	if perHandOff > 4+polls {
+		t.Errorf("%.1f scripts per hand-off; want at most %.0f", perHandOff, 4+polls)
 	}
-	if took > redislock.Claim+10*time.Second { // of a busy machine: each that is gone would cost a second
+	if took > redislock.Claim+10*time.Second { // waiting for each dead one would take 30 s
 		t.Errorf("it took %v", took)
 	}
 }
