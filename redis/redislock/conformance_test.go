@@ -24,10 +24,12 @@ type client struct {
 func (c client) Close() error { return errors.Join(c.Coordinator.Close(), c.close()) }
 
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	runConformance(t, redis.UniversalOptions{Addrs: []string{servertest.StartRedis(t).Addr()}})
 }
 
 func TestLongConformanceOnSentinel(t *testing.T) {
+	t.Parallel()
 	s := servertest.StartRedisSentinel(t)
 	for _, sentinel := range s.Sentinels { // a slow primary must not cause a failover
 		sentinel.Command(t, "SENTINEL", "SET", s.Name, "down-after-milliseconds", "600000")
@@ -37,6 +39,7 @@ func TestLongConformanceOnSentinel(t *testing.T) {
 
 // The Cluster is tested with the documented ACL rule, which has commands that only it needs.
 func TestLongConformanceOnCluster(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t)
 	o := redis.UniversalOptions{Addrs: cluster.Addrs()}
 	for _, node := range cluster.Nodes() {
@@ -46,6 +49,7 @@ func TestLongConformanceOnCluster(t *testing.T) {
 }
 
 func TestLongConformanceWithDocumentedACL(t *testing.T) {
+	t.Parallel()
 	server := servertest.StartRedis(t)
 	o := redis.UniversalOptions{Addrs: []string{server.Addr()}}
 	o.Username, o.Password = server.FewRights(t)

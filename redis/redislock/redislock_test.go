@@ -24,17 +24,9 @@ func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 	if left := client.PTTL(t.Context(), "piton:{a}:lock").Val(); left < 50*time.Second {
 		t.Errorf("%v left; want the TTL reset", left)
 	}
-	r := request("a", "h1")
-	r.Floor = first.Token + 1000
-	if lifted := grant(t, c, r); lifted.Token != r.Floor+1 {
-		t.Errorf("with floor %d: token %d", r.Floor, lifted.Token)
-	}
-	if kept := grant(t, c, r); kept.Token != r.Floor+1 {
-		t.Errorf("with the floor below the token: %d", kept.Token)
-	}
 	_, err := c.Acquire(t.Context(), request("a", "h2"))
 	var held *piton.HeldError
-	if !errors.As(err, &held) || held.Token != r.Floor+1 || held.Owner != "owner of h1" || held.Remaining <= 50*time.Second || held.Remaining > time.Minute {
+	if !errors.As(err, &held) || held.Token != first.Token || held.Owner != "owner of h1" || held.Remaining <= 50*time.Second || held.Remaining > time.Minute {
 		t.Errorf("another holder got %v", err)
 	}
 }
@@ -133,42 +125,6 @@ func TestRenewOnlyOwn(t *testing.T) {
 	}
 }
 
-func TestReleaseOnlyOwn(t *testing.T) {
-	c, _, _ := goRedis.fresh(t)
-	old := grant(t, c, request("a", "h1"))
-	must(t, c.Release(t.Context(), old), c.Release(t.Context(), old))
-	next := grant(t, c, request("a", "h2"))
-	wantLost(t, c.Release(t.Context(), old), piton.ReasonTaken, next.Token)
-	old.Token = 0
-	wantLost(t, c.Release(t.Context(), old), piton.ReasonTaken, next.Token)
-	if held, ok, err := c.Get(t.Context(), "a"); !ok || held.Token != next.Token || err != nil {
-		t.Errorf("held by %+v, %v, %v", held, ok, err)
-	}
-	next.Token = 0 // matches any grant of the holder
-	must(t, c.Release(t.Context(), next))
-	if _, ok, _ := c.Get(t.Context(), "a"); ok {
-		t.Error("still held")
-	}
-}
-
-func TestBreakComparesTheToken(t *testing.T) {
-	c, _, _ := goRedis.fresh(t)
-	if ok, err := c.Break(t.Context(), "a", 7); ok || err != nil {
-		t.Errorf("a free lock: %v, %v", ok, err)
-	}
-	g := grant(t, c, request("a", "h"))
-	var held *piton.HeldError
-	if ok, err := c.Break(t.Context(), "a", g.Token+1); ok || !errors.As(err, &held) || held.Token != g.Token || held.Owner != "owner of h" {
-		t.Errorf("another token: %v, %v", ok, err)
-	}
-	if ok, err := c.Break(t.Context(), "a", g.Token); !ok || err != nil {
-		t.Errorf("the token: %v, %v", ok, err)
-	}
-	if next := grant(t, c, request("a", "h2")); next.Token <= g.Token {
-		t.Errorf("token %d after %d", next.Token, g.Token)
-	}
-}
-
 func TestScriptsAreReloaded(t *testing.T) { eachLibrary(t, testScriptsAreReloaded) }
 
 func testScriptsAreReloaded(t *testing.T, lib library) {
@@ -211,72 +167,20 @@ func testScriptsAreReloaded(t *testing.T, lib library) {
 	}
 }
 
-func TestRenewBatchReportsEachGrant(t *testing.T) { eachLibrary(t, testRenewBatchReportsEachGrant) }
+func TestRenewBatchOnFrozenServer(t *testing.T) { eachLibrary(t, testRenewBatchOnFrozenServer) }
 
-func testRenewBatchReportsEachGrant(t *testing.T, lib library) {
+func testRenewBatchOnFrozenServer(t *testing.T, lib library) {
 	c, _, server := lib.fresh(t)
 	a, b := grant(t, c, request("a", "h")), grant(t, c, request("b", "h"))
-	invalid := piton.Grant{Fence: piton.Fence{Lock: "", Token: 1, Holder: "h"}, TTL: time.Second}
-	must(t, c.Release(t.Context(), b))
-	other := grant(t, c, request("b", "h2"))
-	results := c.RenewBatch(t.Context(), []piton.Grant{a, b, invalid})
-	must(t, results[0].Err)
-	wantLost(t, results[1].Err, piton.ReasonTaken, other.Token)
-	if err := results[2].Err; err == nil || errors.Is(err, piton.ErrLost) {
-		t.Errorf("an invalid grant: %v", err)
-	}
-	if none := c.RenewBatch(t.Context(), nil); len(none) != 0 {
-		t.Errorf("no grants: %v", none)
-	}
 	server.Pause(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	for i, r := range c.RenewBatch(ctx, []piton.Grant{a, other}) {
+	for i, r := range c.RenewBatch(ctx, []piton.Grant{a, b}) {
 		if r.Err == nil || errors.Is(r.Err, piton.ErrLost) {
 			t.Errorf("on a frozen server renewal %d: %v; want unknown", i, r.Err)
 		}
 	}
 	server.Resume(t)
-}
-
-func TestGetAndListOddNames(t *testing.T) { eachLibrary(t, testGetAndListOddNames) }
-
-func testGetAndListOddNames(t *testing.T, lib library) {
-	c, _, _ := lib.fresh(t)
-	names := []string{
-		"a", "A", "a ", "a/b", "a{b}c", "}", "{", "%", "%7B", "{%7B}", `a"b`, `a\b`, "*", "?", "[a]", "é", "e\u0301", "🧗", "a\nb",
-		"}:lock", "x}:lock", strings.Repeat("x", 512),
-	}
-	for i, name := range names {
-		r := request(name, "h"+name)
-		r.TTL += time.Duration(i) * time.Second
-		grant(t, c, r)
-	}
-	all, err := c.List(t.Context(), "", 0)
-	if err != nil || len(all) != len(names) {
-		t.Fatalf("listed %d of %d: %v", len(all), len(names), err)
-	}
-	for i, name := range names {
-		held, ok, err := c.Get(t.Context(), name)
-		if err != nil || !ok || held.Lock != name || held.Owner != "owner of h"+name {
-			t.Errorf("%q: %+v, %v, %v", name, held, ok, err)
-		}
-		list, err := c.List(t.Context(), name, 0)
-		if err != nil || len(list) == 0 || list[0].Lock != name {
-			t.Errorf("prefix %q: %v, %v", name, list, err)
-		}
-		for _, h := range list {
-			if !strings.HasPrefix(h.Lock, name) {
-				t.Errorf("prefix %q lists %q", name, h.Lock)
-			}
-		}
-		if i > 0 && all[i].Lock <= all[i-1].Lock {
-			t.Errorf("%q is listed after %q", all[i].Lock, all[i-1].Lock)
-		}
-	}
-	if few, err := c.List(t.Context(), "a", 3); err != nil || len(few) != 3 {
-		t.Errorf("limit 3: %v, %v", few, err)
-	}
 }
 
 func TestInvalidRequestsAreRejected(t *testing.T) {

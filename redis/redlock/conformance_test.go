@@ -12,16 +12,19 @@ import (
 )
 
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	servers := startServers(t, 3)
 	runConformance(t, servers, servers, "", "")
 }
 
 func TestLongConformanceOnFiveServers(t *testing.T) {
+	t.Parallel()
 	servers := startServers(t, 5)
 	runConformance(t, servers, servers, "", "")
 }
 
 func TestLongConformanceWithDocumentedACL(t *testing.T) {
+	t.Parallel()
 	servers := startServers(t, 3)
 	var user, password string
 	for _, s := range servers {
@@ -31,6 +34,7 @@ func TestLongConformanceWithDocumentedACL(t *testing.T) {
 }
 
 func TestLongConformanceWithMinorityDown(t *testing.T) {
+	t.Parallel()
 	servers := startServers(t, 5)
 	c := open(t, servers)
 	must(t, c.Release(t.Context(), grant(t, c, request("first", "h")))) // the first use needs all servers

@@ -364,6 +364,7 @@ func TestBreakIgnoresMinorityLeftovers(t *testing.T) {
 }
 
 func TestRenewBatch(t *testing.T) {
+	t.Parallel()
 	s := startServers(t, 3)
 	c := open(t, s)
 	var grants []piton.Grant

@@ -140,6 +140,7 @@ func TestRepairAbortsAcquireInFlight(t *testing.T) {
 }
 
 func TestConcurrentFirstUse(t *testing.T) {
+	t.Parallel()
 	s := startServers(t, 3)
 	var group sync.WaitGroup
 	for i := range 10 {
