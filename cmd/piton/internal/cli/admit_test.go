@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package cli
 
@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// Outside of piton run the clients of the databases stop before the first write, also
-// those that were not told to stop at errors: a pipe hides that piton admit has failed.
-func TestAdmitWithoutAFence(t *testing.T) {
+// A pipeline hides the exit code of piton admit, so its output must stop the client.
+func TestAdmitWithoutFence(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		server        func(t *testing.T) (url, one, two string)
 		admit, client string
@@ -24,11 +24,6 @@ func TestAdmitWithoutAFence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if client, _, _ := strings.Cut(c.client, " "); os.Getenv("CI") == "" {
-				if _, err := exec.LookPath(client); err != nil {
-					t.Skip(err)
-				}
-			}
 			raw, _, _ := c.server(t)
 			j := newJob(t, raw)
 			j.sql(0, "", "-c", "CREATE TABLE a (v int)")
@@ -37,7 +32,7 @@ func TestAdmitWithoutAFence(t *testing.T) {
 				t.Fatal(err)
 			}
 			script := exec.Command("sh", "-c", `{ "$PITON" admit `+c.admit+`; echo "INSERT INTO a VALUES (77);"; } | `+c.client)
-			script.Env = append(os.Environ(), "PITON_TEST_MAIN=1", "PITON="+os.Args[0], "URL="+raw, "PORT="+u.Port(), "DB="+u.Path[1:])
+			script.Env = append(os.Environ(), "PITON_TEST_MAIN=1", "GORACE=atexit_sleep_ms=0", "PITON="+os.Args[0], "URL="+raw, "PORT="+u.Port(), "DB="+u.Path[1:])
 			out, _ := script.CombinedOutput()
 			if !strings.Contains(string(out), "piton admit failed: no fence") {
 				t.Errorf("the client says %q", out)

@@ -21,8 +21,7 @@ import (
 	"github.com/pitonlock/piton/locktest"
 )
 
-// A sound server keeps every law, and has nothing more of the check afterwards.
-func TestCheckOfSoundServers(t *testing.T) {
+func TestLongCheckHealthyServers(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(t *testing.T) string{
 		"SQLite": func(t *testing.T) string { return fileWithLocks(t) },
@@ -31,54 +30,44 @@ func TestCheckOfSoundServers(t *testing.T) {
 			url, _ := startRedlock(t, 3)
 			return url
 		},
+		"Consul":     func(t *testing.T) string { return servertest.StartConsul(t).URL() },
 		"etcd":       func(t *testing.T) string { return servertest.StartEtcd(t).URL() },
 		"PostgreSQL": func(t *testing.T) string { return servertest.SharedPostgres(t).NewDatabase(t).URL() },
 		"MariaDB":    func(t *testing.T) string { return servertest.SharedMariaDB(t).NewDatabase(t).URL() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkOfSound(t, open(t))()
+			testCheckPasses(t, open(t))
 		})
 	}
 }
 
-func TestCheckOfSoundConsul(t *testing.T) {
-	end := checkOfSound(t, servertest.StartConsul(t).URL())
-	t.Parallel() // its sessions last long, and the check mostly waits for them
-	end()
-}
-
-// checkOfSound begins to check a server. end waits for that, and sees what became of it.
-func checkOfSound(t *testing.T, url string) (end func()) {
+// testCheckPasses also verifies that the check cleans up and leaves other locks alone.
+func testCheckPasses(t *testing.T, url string) {
 	t.Helper()
 	before := tokenOf(t, url, "somebody else's")
 	var out bytes.Buffer
 	check := pitonCommand([]string{state(t)}, "check", "--json", url)
 	check.Stdout = &out
-	if err := check.Start(); err != nil {
-		t.Fatal(err)
+	if err := check.Run(); err != nil {
+		t.Errorf("check: %v: %s", err, out.Bytes())
 	}
-	return func() {
-		if err := check.Wait(); err != nil {
-			t.Errorf("check: %v: %s", err, out.Bytes())
+	var outcome checkJSON
+	if err := json.Unmarshal(out.Bytes(), &outcome); err != nil {
+		t.Fatalf("%s: %v", out.Bytes(), err)
+	}
+	for _, l := range outcome.Guarantees {
+		if !l.Passed {
+			t.Errorf("%s: %s", l.Name, l.Error)
 		}
-		var outcome checkJSON
-		if err := json.Unmarshal(out.Bytes(), &outcome); err != nil {
-			t.Fatalf("%s: %v", out.Bytes(), err)
-		}
-		for _, l := range outcome.Guarantees {
-			if !l.Passed {
-				t.Errorf("%s: %s", l.Name, l.Error)
-			}
-		}
-		if len(outcome.Guarantees) != len(locktest.Guarantees) || !outcome.Passed || outcome.Tradeoffs == "" {
-			t.Errorf("%d laws, kept %v, %q is given up", len(outcome.Guarantees), outcome.Passed, outcome.Tradeoffs)
-		}
-		nothingLeft(t, url)
-		// Laws ask for tokens near the end of all numbers; other locks don't feel it.
-		if after := tokenOf(t, url, "somebody else's"); after <= before || after > before+1<<30 {
-			t.Errorf("the token of another lock is %d after %d", after, before)
-		}
+	}
+	if len(outcome.Guarantees) != len(locktest.Guarantees) || !outcome.Passed || outcome.Tradeoffs == "" {
+		t.Errorf("%d guarantees, passed %v, tradeoffs %q", len(outcome.Guarantees), outcome.Passed, outcome.Tradeoffs)
+	}
+	wantNoCheckLocks(t, url)
+	// The suite uses tokens near MaxToken, which must not affect other locks.
+	if after := tokenOf(t, url, "somebody else's"); after <= before || after > before+1<<30 {
+		t.Errorf("the token of another lock is %d after %d", after, before)
 	}
 }
 
@@ -89,7 +78,7 @@ func fileWithLocks(t *testing.T) string {
 	return url
 }
 
-// tokenOf takes a lock and gives it back.
+// tokenOf acquires and releases a lock.
 func tokenOf(t *testing.T, url, lock string) piton.Token {
 	t.Helper()
 	b, err := backend.OpenCoordinator(t.Context(), url)
@@ -107,7 +96,7 @@ func tokenOf(t *testing.T, url, lock string) piton.Token {
 	return g.Token
 }
 
-func nothingLeft(t *testing.T, url string) {
+func wantNoCheckLocks(t *testing.T, url string) {
 	t.Helper()
 	b, err := backend.OpenCoordinator(t.Context(), url)
 	if err != nil {
@@ -120,18 +109,16 @@ func nothingLeft(t *testing.T, url string) {
 	}
 }
 
-// A check that is interrupted removes what it made, too.
-func TestAnInterruptedCheckLeavesNothing(t *testing.T) {
+func TestInterruptedCheckCleansUpRedis(t *testing.T) {
+	t.Parallel()
 	for signal, code := range map[os.Signal]int{os.Interrupt: 130, syscall.SIGTERM: 143} {
 		redis := servertest.StartRedis(t)
 		p := start(t, []string{state(t)}, "check", redis.URL())
-		servertest.Eventually(t, 20*time.Second, func() bool {
+		servertest.Eventually(t, waitTimeout, func() bool {
 			keys, _ := redis.Command(t, "KEYS", "*piton-check-*").([]any)
 			return len(keys) > 0
 		}, "keys of the check")
-		if err := p.cmd.Process.Signal(signal); err != nil {
-			t.Fatal(err)
-		}
+		p.signal(signal)
 		p.exits(code)
 		if keys := redis.Command(t, "KEYS", "*piton-check-*").([]any); len(keys) > 0 {
 			t.Errorf("left: %q", keys)
@@ -142,8 +129,8 @@ func TestAnInterruptedCheckLeavesNothing(t *testing.T) {
 	}
 }
 
-// So it does where leases are something of the server's own, or several servers have them.
-func TestAnInterruptedCheckLeavesNothingElsewhere(t *testing.T) {
+func TestLongInterruptedCheckCleansUp(t *testing.T) {
+	t.Parallel()
 	for name, open := range map[string]func(t *testing.T) string{
 		"Redlock": func(t *testing.T) string {
 			url, _ := startRedlock(t, 3)
@@ -168,10 +155,8 @@ func TestAnInterruptedCheckLeavesNothingElsewhere(t *testing.T) {
 				return len(held)
 			}
 			p := start(t, []string{state(t)}, "check", url)
-			servertest.Eventually(t, 30*time.Second, func() bool { return held() > 0 }, "a lock of the check")
-			if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
-				t.Fatal(err)
-			}
+			servertest.Eventually(t, waitTimeout, func() bool { return held() > 0 }, "a lock of the check")
+			p.signal(os.Interrupt)
 			p.exits(130)
 			kept, err := b.Traces.Kept(t.Context(), "piton-check-")
 			if n := held(); n+kept > 0 || err != nil {
@@ -181,15 +166,15 @@ func TestAnInterruptedCheckLeavesNothingElsewhere(t *testing.T) {
 	}
 }
 
-// Tables that were not there before are not there afterwards, however the check ended.
-func TestACheckLeavesNoTables(t *testing.T) {
+func TestCheckDropsCreatedTables(t *testing.T) {
+	t.Parallel()
 	for name, db := range map[string]*servertest.Database{
 		"PostgreSQL": servertest.SharedPostgres(t).NewDatabase(t), "MariaDB": servertest.SharedMariaDB(t).NewDatabase(t),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const query = "SELECT count(*) FROM information_schema.tables WHERE table_name IN ('piton_locks', 'piton_floor')"
-			// On MariaDB other databases show, too.
+			// MariaDB also lists the tables of other databases.
 			tables := func() string {
 				if name == "MariaDB" {
 					return strings.TrimSpace(db.Query(t, query+" AND table_schema = database()"))
@@ -197,13 +182,11 @@ func TestACheckLeavesNoTables(t *testing.T) {
 				return strings.TrimSpace(db.Query(t, query))
 			}
 			p := start(t, []string{state(t)}, "check", db.URL())
-			p.says(&p.stdout, "\n") // the first law
+			p.says(&p.stdout, "\n") // the first guarantee
 			if n := tables(); n != "2" {
 				t.Errorf("%s tables during the check", n)
 			}
-			if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
-				t.Fatal(err)
-			}
+			p.signal(os.Interrupt)
 			p.exits(130)
 			if n := tables(); n != "0" {
 				t.Errorf("%s tables are left; stderr %q", n, p.stderr.String())
@@ -212,12 +195,11 @@ func TestACheckLeavesNoTables(t *testing.T) {
 	}
 }
 
-// A server that goes away during the check has broken no law.
-func TestAServerThatDiesDuringItsCheck(t *testing.T) {
+func TestLongCheckOutageIsNotViolation(t *testing.T) {
 	t.Parallel()
 	redis := servertest.StartRedis(t)
 	p := start(t, []string{state(t)}, "check", redis.URL())
-	p.says(&p.stdout, "\n") // the first law
+	p.says(&p.stdout, "\n") // the first guarantee
 	redis.Kill(t)
 	p.exits(exitUnavailable)
 	if s := p.stdout.String(); strings.Contains(s, "FAILS") {
@@ -228,31 +210,29 @@ func TestAServerThatDiesDuringItsCheck(t *testing.T) {
 	}
 }
 
-// Who is interrupted while a server does not answer has not been told that it is away.
-func TestAnInterruptedCallIsNotAnOutage(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
+func TestInterruptIsNotOutage(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
-	p := start(t, []string{state(t)}, "check", "redis://"+silent.Addr().String())
-	c, err := silent.Accept()
+	defer listener.Close()
+	p := start(t, []string{state(t)}, "check", "redis://"+listener.Addr().String())
+	c, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := p.cmd.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
+	p.signal(os.Interrupt)
 	p.exits(130)
 	if got := p.stderr.String(); got != "piton: interrupted\n" {
 		t.Errorf("stderr: %q", got)
 	}
 }
 
-// A law that does not hold is named, with what to change; a setting that is
-// dangerous is named, too.
-func TestCheckOfAServerWithMistakes(t *testing.T) {
+// The check gives advice for a failed guarantee and warns about an unsafe setting.
+func TestLongCheckMisconfiguredServer(t *testing.T) {
+	t.Parallel()
 	redis := servertest.StartRedis(t, "--maxmemory-policy", "allkeys-lru")
 	redis.Command(t, "ACL", "SETUSER", "mute", "on", ">s3cret", "~*", "+@all", "resetchannels")
 	cmd := pitonCommand([]string{state(t)}, "check", "redis://mute:s3cret@"+redis.Addr())

@@ -41,8 +41,7 @@ const description = `Distributed locks with fencing tokens.
 
   piton run nightly-report -- ./report.sh
   piton run --coordinator redis://cache:6379 deploy -- make deploy
-  piton locks
-`
+  piton locks`
 
 // Main runs the command named by os.Args and exits the process. If version is empty,
 // "piton version" prints the module version.

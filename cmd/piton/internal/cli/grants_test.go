@@ -9,9 +9,7 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// Everything is installed, and the user lacks a grant, or its sessions may not write: the
-// line says which, and advises nothing that the subcommand does not have.
-func TestMissingGrantsAreNamed(t *testing.T) {
+func TestLongMissingPrivilegesAreNamed(t *testing.T) {
 	t.Parallel()
 	d := servertest.StartPostgres(t).NewDatabase(t)
 	d.Query(t, `REVOKE CREATE ON SCHEMA public FROM PUBLIC; CREATE ROLE poor LOGIN; CREATE TABLE a (v int);
@@ -20,19 +18,18 @@ func TestMissingGrantsAreNamed(t *testing.T) {
 	start(t, env, "run", "--coordinator", d.URL(), "--guard", d.URL(), "l", "--", "true").exits(0)
 	start(t, env, "guard", "install", "--table", "a", "--lock", "'a'").exits(0)
 	start(t, env, "guard", "ledger", "on").exits(0)
-	poor, reader := as(t, d.URL(), "poor", "s3cret"), as(t, d.URL(), "reader", "s3cret")
+	unprivileged, reader := as(t, d.URL(), "poor", "s3cret"), as(t, d.URL(), "reader", "s3cret")
 	oneLineEach(t, []unusable{
-		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", poor}},
-		{code: exitUsage, want: []string{"permission denied for table piton_fences", "GRANT SELECT ON piton_fences, piton_refusals"}, args: []string{"guard", "status", "--storage", poor}},
-		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; connect as the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", poor}},
-		{code: exitUnavailable, want: []string{"guard ", "are there, but this user may not use them; GRANT it SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", poor, "l", "--", "echo", "it ran"}},
-		{code: exitUnavailable, want: []string{"coordinator ", "are there, but this user may not use them; GRANT it SELECT, INSERT, UPDATE and DELETE on piton_locks"}, args: []string{"run", "--coordinator", poor, "l", "--", "echo", "it ran"}},
+		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", unprivileged}},
+		{code: exitUsage, want: []string{"permission denied for table piton_fences", "GRANT SELECT ON piton_fences, piton_refusals"}, args: []string{"guard", "status", "--storage", unprivileged}},
+		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; connect as the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", unprivileged}},
+		{code: exitUnavailable, want: []string{"guard ", "are there, but this user may not use them; GRANT it SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", unprivileged, "l", "--", "echo", "it ran"}},
+		{code: exitUnavailable, want: []string{"coordinator ", "are there, but this user may not use them; GRANT it SELECT, INSERT, UPDATE and DELETE on piton_locks"}, args: []string{"run", "--coordinator", unprivileged, "l", "--", "echo", "it ran"}},
 		{code: exitUsage, want: []string{"piton: guard ", " takes no writes: ", "or a user whose sessions may write"}, args: []string{"run", "--guard", reader, "l", "--", "echo", "it ran"}},
 	})
 }
 
-// A transaction that is open keeps others waiting: they give up, and say for what.
-func TestOpenTransactionsAreNamed(t *testing.T) {
+func TestLongBlockingTransactionIsNamed(t *testing.T) {
 	t.Parallel()
 	for name, server := range sqlServers {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +53,7 @@ func TestOpenTransactionsAreNamed(t *testing.T) {
 				}
 			}
 			oneLineEach(t, []unusable{
-				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait for its end, or end it: "}, args: []string{"run", "--ttl", "5s", "--guard", url, "l", "--", "echo", "it ran"}},
+				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait for its end, or end it: "}, args: []string{"run", "--ttl", "10s", "--guard", url, "l", "--", "echo", "it ran"}},
 				{code: exitUnavailable, want: []string{"a transaction that takes long is using the table; nothing was changed, try again"}, args: []string{"guard", "install", "--storage", url, "--table", "a", "--lock", "'a'"}},
 			})
 		})

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package cli
 
@@ -87,7 +87,7 @@ func (s *invoices) job(t *testing.T, script string) *program {
 	return start(t, env, "run", "--guard", s.URL+"/fence", "invoices/7", "--", "sh", "-c", script)
 }
 
-func TestHTTPOfAScript(t *testing.T) {
+func TestHTTPFromScript(t *testing.T) {
 	t.Parallel()
 	s := startInvoices(t)
 	p := s.job(t, `set -e
@@ -104,7 +104,6 @@ func TestHTTPOfAScript(t *testing.T) {
 	}
 }
 
-// Each end of a request has its own exit code and one line.
 func TestHTTPExitCodes(t *testing.T) {
 	t.Parallel()
 	s := startInvoices(t)
@@ -130,22 +129,21 @@ func TestHTTPExitCodes(t *testing.T) {
 	}
 }
 
-// The next holder has sealed the service while the script ran.
-func TestHTTPOfAStaleHolder(t *testing.T) {
+func TestHTTPStaleHolder(t *testing.T) {
 	t.Parallel()
 	s := startInvoices(t)
-	folder := t.TempDir()
-	p := s.job(t, `cd `+folder+`
+	dir := t.TempDir()
+	p := s.job(t, `cd `+dir+`
 		"$PITON" http PUT $URL/invoices/7 -d first
 		echo ready
-		while [ ! -e go ]; do sleep 0.02; done
+		while [ ! -e go ]; do sleep 0.1; done
 		exec "$PITON" http PUT $URL/invoices/7 -d late`)
 	p.says(&p.stdout, "ready")
 	next := piton.Fence{Lock: "invoices/7", Token: 1 << 50, Holder: "next"}
 	if err := s.guard.Seal(t.Context(), next); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(folder, "go"), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.exits(exitRefused)
@@ -161,15 +159,14 @@ func TestHTTPOfAStaleHolder(t *testing.T) {
 	}
 }
 
-// A guard that is no seal of a service is named before anything is locked.
-func TestServicesAsGuards(t *testing.T) {
+func TestLongInvalidHTTPGuards(t *testing.T) {
 	t.Parallel()
 	s := startInvoices(t)
-	silent, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
+	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
+	defer listener.Close()
 	other := httptest.NewServer(httpguard.Handler(func(*http.Request) string { return "l" }, s.guard.Tx, s.serve))
 	defer other.Close()
 	for url, want := range map[string]struct {
@@ -180,7 +177,7 @@ func TestServicesAsGuards(t *testing.T) {
 		s.URL + "/nowhere":                         {64, "the service has nothing there; write the address of its seal"},
 		strings.Replace(s.URL, "http", "https", 1): {64, "it has no TLS; write http://"},
 		"http://127.0.0.1:1/fence":                 {69, "does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
-		"http://" + silent.Addr().String():         {69, "does not answer: it accepts connections, but answers nothing"},
+		"http://" + listener.Addr().String():       {69, "does not answer: it accepts connections, but answers nothing"},
 		s.URL + "/invoices/7":                      {64, "that address wants a fence that is sealed already; write the address of its seal"},
 		"http:///fence":                            {64, "names no host"},
 		s.URL + "/old/7":                           {69, "is not from a SealHandler; check the URL"},

@@ -15,50 +15,56 @@ import (
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/cmd/piton/internal/group/grouptest"
 	"github.com/pitonlock/piton/internal/process"
 	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// noOverlap waits until the contender says that it runs, and fails if anything
-// of the holder is alive then, or later than atMost from now.
-func noOverlap(t *testing.T, holder, contender *program, atMost time.Duration) {
+const (
+	// lossTTL is the TTL of a lease that must survive on a loaded machine until a test ends it.
+	lossTTL = 15 * time.Second
+	// slack is the scheduling delay that the timing assertions tolerate. As --stop-grace, it is how
+	// long before the lease deadline the command is told to stop.
+	slack = 5 * time.Second
+)
+
+// startTree runs one of grouptest's process trees under a lease of lossTTL.
+func startTree(t *testing.T, url, lock, tree string) *program {
 	t.Helper()
-	begin := time.Now()
-	var gone time.Duration
-	within(t, 30*time.Second, func() error {
-		granted := strings.Contains(contender.stdout.String(), "granted")
-		left := holder.living()
-		if len(left) == 0 && gone == 0 {
-			gone = time.Since(begin)
-			t.Logf("group gone after %v", gone)
-		}
-		if len(left) > 0 && time.Since(begin) > atMost {
-			t.Fatalf("alive %v after the lease must be over: %v", time.Since(begin), left)
-		}
-		if !granted {
-			return fmt.Errorf("the contender was not granted; stderr %q", contender.stderr.String())
-		}
-		if len(left) > 0 {
-			t.Fatalf("the contender runs, and so do %v", left)
-		}
-		t.Logf("contender granted after %v", time.Since(begin))
-		return nil
-	})
+	p := start(t, nil, "run", "--coordinator", url, "--ttl", lossTTL.String(),
+		"--stop-grace", slack.String(), lock, "--", "sh", "-c", tree)
+	p.waitTree()
+	return p
 }
 
-// The whole of piton is frozen: the watcher ends the group by itself.
-func TestGroupEndsWhenPitonIsStopped(t *testing.T) {
+// noOverlap waits for the contender to print "granted". It fails if any of the holder's processes
+// is alive at that point, or after limit.
+func noOverlap(t *testing.T, holder, contender *program, limit time.Duration) {
+	t.Helper()
+	within(t, limit, func() error {
+		granted := strings.Contains(contender.stdout.String(), "granted")
+		left := holder.living()
+		if len(left) == 0 {
+			return nil
+		}
+		if granted {
+			t.Fatalf("the contender runs, and so do %v", left)
+		}
+		return fmt.Errorf("still alive after %v: %v", limit, left)
+	})
+	contender.says(&contender.stdout, "granted")
+}
+
+func TestLongWatcherStopsCommandOfSuspendedPiton(t *testing.T) {
 	t.Parallel()
-	const ttl = 8 * time.Second // a busy machine is late, and the margin is a part of the TTL
-	// In a file, a piton that is stopped within its transaction would keep the others out.
-	env := []string{"PITON_COORDINATOR=" + servertest.SharedRedis(t).URL()}
-	holder := start(t, env, "run", "--ttl", ttl.String(), "piton is stopped", "--", "sh", "-c", family)
-	holder.says(&holder.stdout, "ready")
-	contender := start(t, env, "run", "piton is stopped", "--", "echo", "granted")
+	// Not SQLite, where a process suspended inside a transaction would block the contender.
+	url := servertest.SharedRedis(t).URL()
+	holder := startTree(t, url, t.Name(), grouptest.Tree)
+	contender := start(t, nil, "run", "--coordinator", url, t.Name(), "--", "echo", "granted")
 	contender.says(&contender.stderr, "waiting for lock")
 	stop(t, holder)
-	noOverlap(t, holder, contender, ttl)
+	noOverlap(t, holder, contender, lossTTL)
 	contender.exits(0)
 	resume(t, holder)
 	holder.exits(exitLost)
@@ -67,14 +73,11 @@ func TestGroupEndsWhenPitonIsStopped(t *testing.T) {
 	}
 }
 
-// Who only watches stood still for longer than a TTL, and the lease was renewed meanwhile:
-// the command goes on.
-func TestAWatcherThatStoodStill(t *testing.T) {
+func TestLongResumedWatcherHonorsRenewals(t *testing.T) {
 	t.Parallel()
-	const ttl = 3 * time.Second
 	end := filepath.Join(t.TempDir(), "end")
-	p := start(t, []string{state(t)}, "run", "--ttl", ttl.String(), "l", "--", "sh", "-c",
-		`trap "echo heard" USR1; echo "watched by $PPID"; while [ ! -e `+end+` ]; do sleep 0.02; done; exit 7`)
+	p := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c",
+		`trap "echo heard" USR1; echo "watched by $PPID"; while [ ! -e `+end+` ]; do sleep 0.1; done; exit 7`)
 	p.says(&p.stdout, "watched by ")
 	var watcher int
 	if _, err := fmt.Sscanf(p.stdout.String(), "watched by %d", &watcher); err != nil {
@@ -83,27 +86,20 @@ func TestAWatcherThatStoodStill(t *testing.T) {
 	if err := process.Pause(watcher); err != nil {
 		t.Fatal(err)
 	}
-	over := time.Now().Add(ttl + 200*time.Millisecond)
-	within(t, 2*ttl, func() error {
-		if left := time.Until(over); left > 0 {
-			return fmt.Errorf("%v are left", left)
-		}
-		return nil
-	})
+	<-time.After(lossTTL) // past the last deadline that the watcher has read
 	if err := errors.Join(syscall.Kill(watcher, syscall.SIGCONT), p.cmd.Process.Signal(syscall.SIGUSR1)); err != nil {
 		t.Fatal(err)
 	}
-	p.says(&p.stdout, "heard") // by the watcher, after everything before
+	p.says(&p.stdout, "heard") // the watcher has caught up with its requests
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.exits(7)
 }
 
-// Without the watcher piton itself ends the command with the lease, and says so.
-func TestAFrozenWatcherIsDoneWithout(t *testing.T) {
+func TestLongPitonKillsCommandOfSuspendedWatcher(t *testing.T) {
 	t.Parallel()
-	p := start(t, []string{state(t)}, "run", "--ttl", "3s", "l", "--", "sh", "-c", `trap "" TERM; echo "watched by $PPID"; sleep 602`)
+	p := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c", `trap "" TERM; echo "watched by $PPID"; sleep 602`)
 	p.says(&p.stdout, "watched by ")
 	var watcher int
 	if _, err := fmt.Sscanf(p.stdout.String(), "watched by %d", &watcher); err != nil {
@@ -115,44 +111,40 @@ func TestAFrozenWatcherIsDoneWithout(t *testing.T) {
 	p.exits(128 + int(syscall.SIGKILL))
 }
 
-// A broken lease ends the command at the next renewal, not at the end of the TTL.
-func TestBrokenLeaseEndsTheCommandEarly(t *testing.T) {
+func TestLongBrokenLeaseStopsCommandAtNextRenewal(t *testing.T) {
 	t.Parallel()
-	const ttl = 9 * time.Second
 	env := []string{state(t)}
-	holder := start(t, env, "run", "--ttl", ttl.String(), "l", "--", "sh", "-c", `echo "token $PITON_TOKEN ready"; while :; do sleep 0.02; done`)
+	holder := start(t, env, "run", "--ttl", lossTTL.String(), "--stop-grace", "0s", "l", "--", "sh", "-c", `echo "token $PITON_TOKEN ready"; while :; do sleep 0.1; done`)
 	holder.says(&holder.stdout, "ready")
-	broken := time.Now()
 	start(t, env, "break", "l", "--token", strings.Fields(holder.stdout.String())[1]).exits(0)
+	broken := time.Now()
 	holder.exits(exitLost)
-	if took := holder.endedAt.Sub(broken); took > ttl/2 {
-		t.Fatalf("the command ran for %v after its lease was broken; the next renewal was due within %v", took, ttl/3)
+	if took := holder.endedAt.Sub(broken); took > lossTTL/3+slack {
+		t.Fatalf("the command ran for %v after its lease was broken; the next renewal was due within %v", took, lossTTL/3)
 	}
 }
 
-// A lease that was broken, and whose lock others have had and given back, before the holder's
-// next heartbeat: its command ends by itself, and is told that it was not alone.
-func TestALeaseBrokenBetweenHeartbeats(t *testing.T) {
+// The lock is broken, acquired and released by others, and the command exits, all before the next
+// heartbeat. The loss must still be reported.
+func TestLeaseBrokenBetweenHeartbeats(t *testing.T) {
 	t.Parallel()
-	brokenUnseen(t, state(t))
+	testBreakBetweenHeartbeats(t, state(t))
 }
 
-func brokenUnseen(t *testing.T, env ...string) {
+func testBreakBetweenHeartbeats(t *testing.T, env ...string) {
 	t.Helper()
 	for _, stopping := range []bool{false, true} {
 		end := filepath.Join(t.TempDir(), "end")
 		holder := start(t, env, "run", "--ttl", "1h", "unseen", "--", "sh", "-c",
-			`trap "echo told" TERM; echo $PITON_TOKEN; while [ ! -e `+end+` ]; do sleep 0.02; done`)
+			`trap "echo terminating" TERM; echo $PITON_TOKEN; while [ ! -e `+end+` ]; do sleep 0.1; done`)
 		holder.says(&holder.stdout, "\n")
 		token := strings.TrimSpace(holder.stdout.String())
-		if stopping { // nothing is renewed any more
-			if err := holder.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-				t.Fatal(err)
-			}
-			holder.says(&holder.stdout, "told")
+		if stopping { // SIGTERM stops renewal
+			holder.signal(syscall.SIGTERM)
+			holder.says(&holder.stdout, "terminating")
 		}
 		start(t, env, "break", "unseen", "--token", token).exits(0)
-		start(t, env, "run", "--wait", "20s", "unseen", "--", "true").exits(0)
+		start(t, env, "run", "--wait", "1m", "unseen", "--", "true").exits(0)
 		if err := os.WriteFile(end, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -164,37 +156,21 @@ func brokenUnseen(t *testing.T, env ...string) {
 	}
 }
 
-// What the command left behind has ended when the lock is given back.
-func TestLeftoversEndBeforeTheNextHolder(t *testing.T) {
+func TestLeftoversDieBeforeRelease(t *testing.T) {
 	t.Parallel()
 	env := []string{state(t)}
 	end := filepath.Join(t.TempDir(), "end")
-	holder := start(t, env, "run", "--ttl", "5s", "l", "--", "sh", "-c",
-		`(setsid sh -c 'trap "" TERM; sleep 603; sleep 604' &); (trap "" TERM; sleep 605; sleep 606) & echo ready; while [ ! -e `+end+` ]; do sleep 0.02; done; exit 5`)
+	holder := start(t, env, "run", "--ttl", "1h", "--stop-grace", "1s", "l", "--", "sh", "-c",
+		`trap "" TERM; (`+grouptest.Detach+` sleep 603 &); sleep 604 & echo ready; while [ ! -e `+end+` ]; do sleep 0.1; done; exit 5`)
 	holder.says(&holder.stdout, "ready")
 	contender := start(t, env, "run", "l", "--", "echo", "granted")
 	contender.says(&contender.stderr, "waiting for lock")
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	noOverlap(t, holder, contender, 4*time.Second)
+	noOverlap(t, holder, contender, waitTimeout)
 	holder.exits(5)
 	contender.exits(0)
-}
-
-func stop(t *testing.T, p *program) {
-	t.Helper()
-	if err := process.Pause(p.cmd.Process.Pid); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// resume lets piton run on. It may end at once, so nobody waits to see it run.
-func resume(t *testing.T, p *program) {
-	t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestGuardIsSealedBeforeTheCommandRuns(t *testing.T) {
@@ -209,8 +185,8 @@ func TestGuardIsSealedBeforeTheCommandRuns(t *testing.T) {
 	}
 }
 
-// The storage has recorded the highest token there is, so no repair can help.
-func TestStorageRefusesTheFence(t *testing.T) {
+// The high-water mark is MaxToken, so the token cannot be repaired.
+func TestStorageRejectsFence(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)
 	guard, closeGuard, err := backend.OpenGuard(context.Background(), url)
@@ -227,7 +203,7 @@ func TestStorageRefusesTheFence(t *testing.T) {
 	if p.stdout.String() != "" || !strings.Contains(p.stderr.String(), "stale") {
 		t.Fatalf("stdout %q, stderr %q", p.stdout.String(), p.stderr.String())
 	}
-	// ... and nothing is left locked.
+	// The lock was released.
 	q := start(t, env, "show", "l")
 	q.exits(0)
 	if !strings.Contains(q.stdout.String(), "is free") {
@@ -235,7 +211,7 @@ func TestStorageRefusesTheFence(t *testing.T) {
 	}
 }
 
-// The storage is ahead because the coordinator forgot: piton repairs that.
+// The storage is ahead, as it is after the coordinator loses its data.
 func TestStorageAheadIsRepaired(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)

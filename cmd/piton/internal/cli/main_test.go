@@ -2,14 +2,11 @@ package cli
 
 import (
 	"errors"
-	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -19,8 +16,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// The test binary is also the program: as piton in the scripts, as its watcher,
-// and wherever a test starts it with PITON_TEST_MAIN.
+// The test binary also acts as piton: in scripts, as a watcher, and when PITON_TEST_MAIN is set.
 func TestMain(m *testing.M) {
 	runWatcherIfRequested()
 	if proving() {
@@ -30,15 +26,10 @@ func TestMain(m *testing.M) {
 		Main("")
 	}
 	if filepath.Base(os.Args[0]) != "piton" {
-		// Under nohup programs inherit that HUP is ignored, which piton respects;
-		// those that a Go program starts while it handles HUP do not.
+		// Under nohup, children would inherit SIGHUP as ignored. Handling it resets that.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-		// TestSoak waits for most of the time, and shall keep no other test from running.
-		if err := flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+1)); err != nil {
-			panic(err)
-		}
 	}
-	testscript.Main(servers{m}, map[string]func(){"piton": func() { Main("") }})
+	testscript.Main(servers{m}, map[string]func(){"piton": func() { Main("v1.2.3") }})
 }
 
 // servers runs the tests and then stops the servers that they shared.
@@ -59,17 +50,11 @@ func TestScripts(t *testing.T) {
 			"exits": exits,
 			"usage": usage,
 		},
-		Condition: func(cond string) (bool, error) {
-			if cond != "ci" {
-				return false, fmt.Errorf("unknown condition %q", cond)
-			}
-			return os.Getenv("CI") != "", nil
-		},
 		RequireExplicitExec: true,
 	})
 }
 
-// exits CODE COMMAND...: the exit code is CODE, and stdout and stderr can be looked at.
+// exits CODE COMMAND... runs a command and expects the given exit code.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND...")
@@ -89,7 +74,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// usage REGEXP ARG...: piton ARG... ends with 64 and exactly one line on stderr.
+// usage REGEXP ARG... runs piton and expects exit code 64 and one matching line on stderr.
 func usage(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: usage REGEXP ARG...")

@@ -43,7 +43,7 @@ func TestMoveURLs(t *testing.T) {
 			map[string]string{},
 		},
 		{
-			"an empty one is left to be refused",
+			"empty URL is left for the parser",
 			[]string{"piton", "run", "--guard", "mysql://u:p@h/d", "--guard", "", "l", "--", "x"},
 			[]string{"piton", "run", "--guard", "mysql://u:p@h/d", "--guard", "", "l", "--", "x"},
 			map[string]string{},

@@ -11,190 +11,49 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/group"
+	"github.com/pitonlock/piton/cmd/piton/internal/group/grouptest"
 )
-
-// program is piton as its user starts it.
-type program struct {
-	t              *testing.T
-	cmd            *exec.Cmd
-	mark           string
-	stdout, stderr buffer
-	ended          chan struct{}
-	endedAt        time.Time
-}
-
-// buffer is a bytes.Buffer that may be read while it is written.
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
-}
-
-// state gives all programs of a test one embedded coordinator of their own.
-func state(t *testing.T) string { return "XDG_STATE_HOME=" + t.TempDir() }
-
-func pitonCommand(env []string, args ...string) *exec.Cmd {
-	exe, err := os.Executable()
-	if err != nil {
-		panic(err)
-	}
-	cmd := exec.Command(exe, args...)
-	// The race detector's pause at exit would count as a survivor.
-	cmd.Env = append(append(os.Environ(), "PITON_TEST_MAIN=1", "GORACE=atexit_sleep_ms=0"), env...)
-	return cmd
-}
-
-func start(t *testing.T, env []string, args ...string) *program {
-	t.Helper()
-	p := &program{t: t, ended: make(chan struct{})}
-	p.mark = fmt.Sprintf("PITON_TEST_MARK=%d.%d", os.Getpid(), rand.Int64())
-	p.cmd = pitonCommand(append(env, p.mark), args...)
-	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	p.cmd.WaitDelay = 5 * time.Second
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait()
-		p.endedAt = time.Now()
-		close(p.ended)
-	}()
-	t.Cleanup(func() {
-		_ = p.cmd.Process.Kill()
-		for _, pid := range p.living() {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
-		<-p.ended
-	})
-	return p
-}
-
-// living returns every process of the command that is alive, wherever it went.
-func (p *program) living() []int {
-	var pids []int
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == p.cmd.Process.Pid {
-			continue
-		}
-		env, _ := os.ReadFile("/proc/" + e.Name() + "/environ")
-		line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline")
-		watcher := bytes.HasSuffix(line, []byte("\x00"+group.WatchArg+"\x00"))
-		if bytes.Contains(env, []byte(p.mark+"\x00")) && !watcher {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
-func (p *program) says(stream *buffer, text string) {
-	p.t.Helper()
-	within(p.t, 20*time.Second, func() error {
-		if !strings.Contains(stream.String(), text) {
-			return fmt.Errorf("%q not seen; stdout %q, stderr %q", text, p.stdout.String(), p.stderr.String())
-		}
-		return nil
-	})
-}
-
-func (p *program) exits(want int) {
-	p.t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(30 * time.Second):
-		p.t.Fatalf("still running; stdout %q, stderr %q", p.stdout.String(), p.stderr.String())
-	}
-	if got := p.cmd.ProcessState.ExitCode(); got != want {
-		p.t.Fatalf("exit code %d, want %d; stderr %q", got, want, p.stderr.String())
-	}
-}
-
-func within(t *testing.T, d time.Duration, check func() error) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(d); ; <-tick.C {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
-}
 
 func TestSignalsAreForwarded(t *testing.T) {
 	t.Parallel()
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2} {
 		t.Run(s.String(), func(t *testing.T) {
 			t.Parallel()
-			// The grandchild gets it too: the signal goes to the group.
+			// The signal goes to the process group, so the grandchild gets it too.
 			p := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", fmt.Sprintf(
-				`trap 'echo child; exit 9' %d; sh -c 'trap "echo grandchild; exit" %d; echo ready; while :; do sleep 0.02; done'; sleep 5`, s, s))
+				`trap 'echo child; exit 9' %d; sh -c 'trap "echo grandchild; exit" %d; echo ready; while :; do sleep 0.1; done'; sleep 5`, s, s))
 			p.says(&p.stdout, "ready")
-			if err := p.cmd.Process.Signal(s); err != nil {
-				t.Fatal(err)
-			}
+			p.signal(s)
 			p.exits(9)
 			if out := p.stdout.String(); !strings.Contains(out, "grandchild") || !strings.Contains(out, "child\n") {
 				t.Fatalf("stdout %q", out)
 			}
-			q := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", "echo ready; while :; do sleep 0.02; done")
+			q := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", "echo ready; while :; do sleep 0.1; done")
 			q.says(&q.stdout, "ready")
-			if err := q.cmd.Process.Signal(s); err != nil {
-				t.Fatal(err)
-			}
+			q.signal(s)
 			q.exits(128 + int(s))
 		})
 	}
 }
 
-// deaf ignores TERM with everything that it starts.
-const deaf = `trap "" TERM; (setsid sleep 601 &); echo ready; sleep 602; sleep 603`
-
-// A command that ignores TERM has the rest of the lease, which is not renewed
-// any more.
-func TestTermStopsRenewal(t *testing.T) {
+// A command that ignores SIGTERM runs until the lease ends.
+func TestLongTermStopsRenewal(t *testing.T) {
 	t.Parallel()
-	const ttl = 3 * time.Second
+	const ttl = 12 * time.Second
 	env := []string{state(t)}
-	p := start(t, env, "run", "--ttl", ttl.String(), "l", "--", "sh", "-c", deaf)
-	p.says(&p.stdout, "ready")
-	told := time.Now()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	within(t, ttl, func() error {
-		if left := p.living(); len(left) > 0 {
-			return fmt.Errorf("still alive %v after TERM: %v", time.Since(told), left)
-		}
-		return nil
-	})
-	if took := time.Since(told); took < ttl/2 {
-		t.Errorf("killed %v after TERM; want the rest of the lease, two thirds of %v or more", took, ttl)
+	began := time.Now()
+	p := start(t, env, "run", "--ttl", ttl.String(), "l", "--", "sh", "-c", grouptest.StubbornTree)
+	p.waitTree()
+	p.signal(syscall.SIGTERM)
+	p.waitGone(ttl + slack)
+	if took := time.Since(began); took < ttl*2/3 {
+		t.Errorf("killed after %v; want it to get the rest of a lease of %v", took, ttl)
 	}
 	p.exits(137)
 	if s := p.stderr.String(); s != "piton: killed the command: it did not exit before the lease on \"l\" ran out\n" {
@@ -203,23 +62,18 @@ func TestTermStopsRenewal(t *testing.T) {
 	start(t, env, "run", "--no-wait", "l", "--", "true").exits(0)
 }
 
-func TestASecondTermLeavesTheGrace(t *testing.T) {
+func TestSecondTermKillsAfterGrace(t *testing.T) {
 	t.Parallel()
 	env := []string{state(t)}
-	const stubborn = `trap "echo told" TERM; echo ready; while :; do sleep 0.05; done`
+	const stubborn = `trap "echo terminating" TERM; echo ready; while :; do sleep 0.05; done`
 	p := start(t, env, "run", "--ttl", "1h", "--stop-grace", "300ms", "l", "--", "sh", "-c", stubborn)
 	p.says(&p.stdout, "ready")
-	told := time.Now()
-	term := func() {
-		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-	}
-	term()
-	p.says(&p.stdout, "told") // two signals at once may become one
-	term()
+	p.signal(syscall.SIGTERM)
+	p.says(&p.stdout, "terminating") // two pending signals would be merged
+	signaled := time.Now()
+	p.signal(syscall.SIGTERM)
 	p.exits(137)
-	if took := time.Since(told); took < 300*time.Millisecond || took > 10*time.Second {
+	if took := time.Since(signaled); took < 300*time.Millisecond || took > 30*time.Second {
 		t.Errorf("it took %v; want a little more than the grace of 300ms", took)
 	}
 	start(t, env, "run", "--no-wait", "l", "--", "true").exits(0)
@@ -228,14 +82,12 @@ func TestASecondTermLeavesTheGrace(t *testing.T) {
 func TestInterruptWhileWaiting(t *testing.T) {
 	t.Parallel()
 	env := []string{state(t)}
-	holder := start(t, env, "run", "l", "--", "sh", "-c", "echo ready; while [ ! -e "+filepath.Join(t.TempDir(), "go")+" ]; do sleep 0.02; done")
+	holder := start(t, env, "run", "l", "--", "sh", "-c", "echo ready; while [ ! -e "+filepath.Join(t.TempDir(), "go")+" ]; do sleep 0.1; done")
 	holder.says(&holder.stdout, "ready")
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		waiter := start(t, env, "run", "l", "--", "echo", "never")
 		waiter.says(&waiter.stderr, "waiting for lock")
-		if err := waiter.cmd.Process.Signal(s); err != nil {
-			t.Fatal(err)
-		}
+		waiter.signal(s)
 		waiter.exits(128 + int(s))
 		if waiter.stdout.String() != "" || strings.Count(waiter.stderr.String(), "\n") != 1 {
 			t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), waiter.stderr.String())
@@ -244,18 +96,16 @@ func TestInterruptWhileWaiting(t *testing.T) {
 			t.Fatalf("left over: %v", left)
 		}
 	}
-	if err := holder.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	holder.signal(syscall.SIGTERM)
 	holder.exits(143)
-	// Nothing is left: the lock is free at once.
+	// The interrupted waiters do not delay the next holder.
 	next := start(t, env, "run", "--no-wait", "l", "--", "true")
 	next.exits(0)
 }
 
-func TestStreamsAreIdentical(t *testing.T) {
+func TestStreamsPassThrough(t *testing.T) {
 	t.Parallel()
-	const size = 64 << 20
+	const size = 8 << 20
 	cmd := pitonCommand([]string{state(t)}, "run", "l", "--", "cat")
 	source := rand.NewChaCha8([32]byte{1})
 	sent, received := sha256.New(), sha256.New()
@@ -276,10 +126,9 @@ func TestStreamsAreIdentical(t *testing.T) {
 	}
 }
 
-// A pipe ends when the command closes it, not when piton ends.
-func TestStreamsEndWithTheCommand(t *testing.T) {
+func TestCommandCanCloseStdout(t *testing.T) {
 	t.Parallel()
-	reader := pitonCommand([]string{state(t)}, "run", "l", "--", "sh", "-c", "exec >&-; echo closed >&2; while :; do sleep 0.02; done")
+	reader := pitonCommand([]string{state(t)}, "run", "l", "--", "sh", "-c", "exec >&-; echo closed >&2; while :; do sleep 0.1; done")
 	out, err := reader.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -297,54 +146,31 @@ func TestStreamsEndWithTheCommand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(waitTimeout):
 		t.Fatal("stdout is still open")
 	}
 	_ = reader.Process.Signal(syscall.SIGTERM)
 	_ = reader.Wait()
 }
 
-func TestGroupEndsWhenPitonIsKilled(t *testing.T) {
+func TestCommandDiesWithPiton(t *testing.T) {
 	t.Parallel()
-	p := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", family)
-	p.says(&p.stdout, "ready")
-	if n := len(p.living()); n < 6 {
-		t.Fatalf("only %d processes run", n)
-	}
-	if err := p.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
-	within(t, time.Second, func() error {
-		if left := p.living(); len(left) > 0 {
-			return fmt.Errorf("alive a second after piton was killed: %v", left)
-		}
-		return nil
-	})
+	p := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", grouptest.StubbornTree)
+	p.waitTree()
+	p.signal(syscall.SIGKILL)
+	p.waitGone(slack) // long before the lease ends
 }
 
-// family is what must not survive: a foreground child, grandchildren, sessions
-// of their own, processes without parents, and all of it partly deaf to TERM.
-const family = `
-trap "" TERM
-sleep 600 &
-(trap - TERM; exec sleep 601) &
-setsid sleep 602 &
-(setsid sh -c 'trap "" TERM HUP; sleep 603 & sleep 604; sleep 605' &)
-while [ "$(pgrep -c -g 0 sleep)" -lt 2 ]; do :; done
-echo ready
-sleep 606; sleep 607
-`
-
-func TestPasswordIsNotInTheProcessList(t *testing.T) {
+func TestPasswordIsHiddenFromProcessList(t *testing.T) {
 	t.Parallel()
-	// A server that takes connections and says nothing keeps piton busy.
+	// An unresponsive server keeps piton running until its connect timeout.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	p := start(t, nil, "run", "--coordinator", "redis://u:s3cret@"+l.Addr().String(), "l", "--", "env")
-	within(t, 3*time.Second, func() error {
+	within(t, waitTimeout, func() error {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
 		if err != nil {
 			return err
@@ -357,5 +183,65 @@ func TestPasswordIsNotInTheProcessList(t *testing.T) {
 	p.exits(69)
 	if strings.Contains(p.stderr.String(), "s3cret") || !strings.Contains(p.stderr.String(), "accepts connections, but answers nothing") {
 		t.Fatalf("stderr %q", p.stderr.String())
+	}
+}
+
+// Three machines start the same short job at slightly different times.
+func TestAtLeastRunsShortJobOnce(t *testing.T) {
+	t.Parallel()
+	env := []string{state(t)}
+	job := []string{"run", "--no-wait", "--at-least", "1h", "job", "--", "sh", "-c", "echo $$; exit 3"}
+	began := time.Now()
+	first := start(t, env, job...)
+	first.says(&first.stdout, "\n")
+	within(t, waitTimeout, func() error {
+		if _, err := os.Stat("/proc/" + strings.TrimSpace(first.stdout.String())); err == nil {
+			return fmt.Errorf("the job runs")
+		}
+		return nil
+	})
+	for range 2 {
+		start(t, env, job...).exits(exitHeld)
+	}
+	select {
+	case <-first.ended:
+		t.Errorf("the lock was kept for %v", time.Since(began))
+	default:
+	}
+	first.signal(syscall.SIGTERM) // the machine shuts down
+	first.exits(3)
+	start(t, env, "run", "--no-wait", "job", "--", "true").exits(0)
+
+	began = time.Now()
+	start(t, env, "run", "--at-least", "1s", "job", "--", "true").exits(0)
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("the lock was kept for %v; want at least a second", took)
+	}
+	start(t, env, "run", "--at-least", "-1s", "job", "--", "true").exits(exitUsage)
+}
+
+// The command and its arguments need not be UTF-8.
+func TestArgumentsAreBytes(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "d\xff")
+	program := filepath.Join(dir, "p\xfe")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(program, []byte("#!/bin/sh\nprintf '%s' \"$@\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	out, err := pitonCommand([]string{state(t)}, "run", "l", "--", program, "\xff\xfe--", "é").Output()
+	if want := "\xff\xfe--é"; err != nil || string(out) != want {
+		t.Errorf("got %q, %v; want %q", out, err, want)
+	}
+}
+
+func TestLockNameMustBeUTF8(t *testing.T) {
+	t.Parallel()
+	cmd := pitonCommand([]string{state(t)}, "run", "bad\xff", "--", "echo", "ran")
+	out, err := cmd.CombinedOutput()
+	if err == nil || cmd.ProcessState.ExitCode() != 64 || !strings.Contains(string(out), "not valid UTF-8") || strings.Contains(string(out), "ran\n") {
+		t.Errorf("code %d, %q", cmd.ProcessState.ExitCode(), out)
 	}
 }

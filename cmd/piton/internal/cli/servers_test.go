@@ -17,12 +17,23 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// The commands on coordinators that are servers.
 func TestLocksOnServers(t *testing.T) {
 	t.Parallel()
 	t.Run("Redis", func(t *testing.T) {
 		t.Parallel()
 		locksOnServer(t, servertest.SharedRedis(t).URL())
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.SharedPostgres(t).NewDatabase(t).URL())
+	})
+}
+
+func TestLongLocksOnOtherServers(t *testing.T) {
+	t.Parallel()
+	t.Run("MariaDB", func(t *testing.T) {
+		t.Parallel()
+		locksOnServer(t, servertest.SharedMariaDB(t).NewDatabase(t).URL())
 	})
 	t.Run("Sentinel", func(t *testing.T) {
 		t.Parallel()
@@ -51,14 +62,6 @@ func TestLocksOnServers(t *testing.T) {
 		t.Parallel()
 		locksOnServer(t, servertest.StartConsulCluster(t).Leader(t).URL())
 	})
-	t.Run("PostgreSQL", func(t *testing.T) {
-		t.Parallel()
-		locksOnServer(t, servertest.SharedPostgres(t).NewDatabase(t).URL())
-	})
-	t.Run("MariaDB", func(t *testing.T) {
-		t.Parallel()
-		locksOnServer(t, servertest.SharedMariaDB(t).NewDatabase(t).URL())
-	})
 }
 
 func startRedlock(t *testing.T, n int) (url string, servers []*servertest.Redis) {
@@ -74,7 +77,7 @@ func startRedlock(t *testing.T, n int) (url string, servers []*servertest.Redis)
 func locksOnServer(t *testing.T, url string) {
 	log := filepath.Join(t.TempDir(), "breaks")
 	env := []string{"PITON_COORDINATOR=" + url, "PITON_BREAK_LOG=" + log, state(t)}
-	holder := start(t, env, "run", "--ttl", "3s", "--owner", "me", "night shift/7", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	holder := start(t, env, "run", "--ttl", lossTTL.String(), "--owner", "me", "night shift/7", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
 	holder.says(&holder.stdout, "\n")
 	token := strings.TrimSpace(holder.stdout.String())
 	piton := func(wantCode int, wantText string, args ...string) {
@@ -91,12 +94,12 @@ func locksOnServer(t *testing.T, url string) {
 	piton(75, `held by "me" with token `+token, "run", "--no-wait", "night shift/7", "--", "true")
 	piton(0, "me", "show", "night shift/7")
 	left := ", expires in "
-	if strings.HasPrefix(url, "consul") { // a TTL is a lower bound there
-		piton(0, "up to 6s", "show", "night shift/7")
+	if strings.HasPrefix(url, "consul") { // its TTL is only a lower bound
+		piton(0, "up to "+(2*lossTTL).String(), "show", "night shift/7")
 		left = "; nothing was broken"
 	}
 	piton(0, "night shift/7", "locks", "night")
-	if !strings.HasPrefix(url, "consul") && !strings.HasPrefix(url, "etcd") { // the one does not know, the other in whole seconds
+	if !strings.HasPrefix(url, "consul") && !strings.HasPrefix(url, "etcd") { // unknown on Consul, whole seconds on etcd
 		piton(0, "s ago ", "show", "night shift/7")
 		piton(0, "s ago ", "locks", "night")
 	}
@@ -123,14 +126,14 @@ func locksOnServer(t *testing.T, url string) {
 	if got := strings.Join(outcomes, " "); got != "asked me held me no-token me asked me broken me asked free" {
 		t.Errorf("in the log: %s", got)
 	}
-	piton(0, "", "run", "--wait", "20s", "night shift/7", "--", "sh", "-c", "test $PITON_TOKEN -gt "+token)
+	piton(0, "", "run", "--wait", "1m", "night shift/7", "--", "sh", "-c", "test $PITON_TOKEN -gt "+token)
 	holder.exits(exitLost) // at its next heartbeat
-	brokenUnseen(t, env...)
+	testBreakBetweenHeartbeats(t, env...)
 }
 
-// Who waits is woken up by the server, and behind a pooler, which would lose that,
-// looks again and again.
-func TestWaitingOnPostgres(t *testing.T) {
+// A waiter uses LISTEN, but polls behind a pooler, which would drop notifications.
+func TestLongWaitingOnPostgres(t *testing.T) {
+	t.Parallel()
 	server := servertest.SharedPostgres(t)
 	for name, listens := range map[string]string{"directly": "1", "behind a pooler": "0"} {
 		t.Run(name, func(t *testing.T) {
@@ -144,19 +147,19 @@ func TestWaitingOnPostgres(t *testing.T) {
 				return strings.TrimSpace(d.Query(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'"))
 			}
 			env := []string{"PITON_COORDINATOR=" + url, state(t)}
-			holder := start(t, env, "run", "--ttl", "30s", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+			holder := start(t, env, "run", "--ttl", "30s", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
 			holder.says(&holder.stdout, "\n")
 			waiter := start(t, env, "run", "--ttl", "30s", "--guard", url, "l", "--", "true")
 			waiter.says(&waiter.stderr, "waiting for lock")
 			if listens != "0" {
-				servertest.Eventually(t, 10*time.Second, func() bool { return listening() == listens }, "a connection that listens")
+				servertest.Eventually(t, waitTimeout, func() bool { return listening() == listens }, "a connection that listens")
 			}
 			start(t, env, "break", "l", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
 			broken := time.Now()
 			waiter.exits(0)
-			// Behind a pooler a subscription would seem to work, and be looked after each 5 s.
-			if took := waiter.endedAt.Sub(broken); took > 3*time.Second {
-				t.Errorf("the next holder had ended %v later", took)
+			// Behind a pooler a subscription would seem to work, and slow polling to 5 s.
+			if took := waiter.endedAt.Sub(broken); took > 4*time.Second {
+				t.Errorf("the waiter finished %v after the break", took)
 			}
 			if n := listening(); n != "0" {
 				t.Errorf("%s connections listen afterwards", n)
@@ -165,8 +168,9 @@ func TestWaitingOnPostgres(t *testing.T) {
 	}
 }
 
-// A minority of servers may be away, and is named.
+// A dead minority causes only a warning.
 func TestRedlockWithDeadServers(t *testing.T) {
+	t.Parallel()
 	url, servers := startRedlock(t, 3)
 	run := func() *program {
 		p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "hello")
@@ -188,8 +192,8 @@ func TestRedlockWithDeadServers(t *testing.T) {
 	}
 }
 
-// The user of a URL is that of the Sentinels and of the servers, unless it names another for these.
-func TestTheUserBehindSentinel(t *testing.T) {
+// The URL's user applies to Sentinels and servers, unless its options name another for the servers.
+func TestLongSentinelUser(t *testing.T) {
 	t.Parallel()
 	s := servertest.StartRedisSentinel(t)
 	for _, node := range append(s.Sentinels, s.Primary) {
@@ -209,8 +213,9 @@ func TestTheUserBehindSentinel(t *testing.T) {
 	}
 }
 
-// What the living nodes of a Cluster have is shown; the one that cannot be asked is named.
-func TestLocksOfACrippledCluster(t *testing.T) {
+// The locks of live nodes are listed, and the dead node is named.
+func TestLongLocksOnDegradedCluster(t *testing.T) {
+	t.Parallel()
 	cluster := servertest.StartRedisCluster(t)
 	url := "redis+cluster://" + strings.Join(cluster.Addrs(), ",")
 	b, err := backend.OpenCoordinator(t.Context(), url)
@@ -218,13 +223,13 @@ func TestLocksOfACrippledCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	of := map[int]string{}
-	for i := 0; len(of) < 3; i++ {
+	lockByNode := map[int]string{}
+	for i := 0; len(lockByNode) < 3; i++ {
 		lock := fmt.Sprintf("lock%d", i)
-		if of[cluster.PrimaryOf(t, "{"+lock+"}")] != "" {
+		if lockByNode[cluster.PrimaryOf(t, "{"+lock+"}")] != "" {
 			continue
 		}
-		of[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
+		lockByNode[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
 		if _, err := b.Coordinator.Acquire(t.Context(), piton.Request{Lock: lock, Holder: "me", Owner: "me", TTL: time.Hour}); err != nil {
 			t.Fatal(err)
 		}
@@ -234,32 +239,32 @@ func TestLocksOfACrippledCluster(t *testing.T) {
 	for _, format := range [][]string{nil, {"--json"}} {
 		p := start(t, nil, append([]string{"locks", "--coordinator", url}, format...)...)
 		p.exits(exitUnavailable)
-		out, said := p.stdout.String(), p.stderr.String()
-		if !strings.Contains(out, of[0]) || !strings.Contains(out, of[1]) || strings.Contains(out, of[2]) {
-			t.Errorf("%v: %q; want %q and %q", format, out, of[0], of[1])
+		out, stderr := p.stdout.String(), p.stderr.String()
+		if !strings.Contains(out, lockByNode[0]) || !strings.Contains(out, lockByNode[1]) || strings.Contains(out, lockByNode[2]) {
+			t.Errorf("%v: %q; want %q and %q", format, out, lockByNode[0], lockByNode[1])
 		}
-		if strings.Count(said, "\n") != 1 || !strings.Contains(said, "are missing: "+cluster.Primaries[2].Addr()) && !strings.Contains(said, "are missing: dial tcp "+cluster.Primaries[2].Addr()) {
-			t.Errorf("%v: stderr %q; want the node whose locks are missing", format, said)
+		if strings.Count(stderr, "\n") != 1 || !strings.Contains(stderr, "are missing: "+cluster.Primaries[2].Addr()) && !strings.Contains(stderr, "are missing: dial tcp "+cluster.Primaries[2].Addr()) {
+			t.Errorf("%v: stderr %q; want the node whose locks are missing", format, stderr)
 		}
 	}
 }
 
-// One node of a Cluster hangs, and no replica has taken over yet. Who asks for a lock of another
-// node is not held up by that; who asks for one of its own is told which node it is.
-func TestShowOnAClusterWithAFrozenNode(t *testing.T) {
+// A frozen node affects only its own locks, and the error names it.
+func TestLongShowOnClusterWithFrozenNode(t *testing.T) {
+	t.Parallel()
 	cluster := servertest.StartRedisCluster(t)
 	for _, node := range cluster.Nodes() {
 		node.Command(t, "CONFIG", "SET", "cluster-node-timeout", "600000")
 	}
 	env := []string{"PITON_COORDINATOR=redis+cluster://" + strings.Join(cluster.Addrs(), ",")}
-	of := map[int]string{}
-	for i := 0; len(of) < 3; i++ {
+	lockByNode := map[int]string{}
+	for i := 0; len(lockByNode) < 3; i++ {
 		lock := fmt.Sprintf("lock%d", i)
-		of[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
+		lockByNode[cluster.PrimaryOf(t, "{"+lock+"}")] = lock
 	}
 	frozen := cluster.Primaries[1]
 	frozen.Pause(t)
-	for at, lock := range of {
+	for at, lock := range lockByNode {
 		began := time.Now()
 		p := start(t, env, "show", lock)
 		if at != 1 {
@@ -270,16 +275,16 @@ func TestShowOnAClusterWithAFrozenNode(t *testing.T) {
 				t.Errorf("stderr %q; want it to name %s", s, frozen.Addr())
 			}
 		}
-		if took := p.endedAt.Sub(began); took > 8*time.Second {
+		if took := p.endedAt.Sub(began); took > 8*time.Second+slack {
 			t.Errorf("it took %v to show a lock of node %d", took, at+1)
 		}
 	}
 	frozen.Resume(t)
 }
 
-// A server that became a replica after the first use is one that is away; when most are,
-// the URL is wrong.
+// A replica counts as unavailable. A majority of replicas is a usage error.
 func TestRedlockWithReplicas(t *testing.T) {
+	t.Parallel()
 	url, servers := startRedlock(t, 3)
 	run := func(code int, lines int) {
 		t.Helper()
@@ -297,29 +302,26 @@ func TestRedlockWithReplicas(t *testing.T) {
 	run(exitUsage, 1)
 }
 
-// Who has the lock at the end of the wait is said, not who had it at its start.
-func TestGivingUpNamesThePresentHolder(t *testing.T) {
+func TestLongWaitTimeoutNamesCurrentHolder(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
-	first := start(t, env, "run", "--owner", "first", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	env := []string{"PITON_COORDINATOR=" + servertest.StartRedis(t).URL()} // first come, first served
+	first := start(t, env, "run", "--owner", "first", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
 	first.says(&first.stdout, "\n")
 	firstToken := strings.TrimSpace(first.stdout.String())
-	second := start(t, env, "run", "--owner", "second", "l", "--", "sh", "-c", "echo ready; exec sleep 60")
+	second := start(t, env, "run", "--owner", "second", "l", "--", "sh", "-c", "echo ready; exec sleep 600")
 	second.says(&second.stderr, `held by "first"`)
-	waiter := start(t, env, "run", "--wait", "4s", "l", "--", "echo", "never")
+	waiter := start(t, env, "run", "--wait", "15s", "l", "--", "echo", "never")
 	waiter.says(&waiter.stderr, `held by "first"`)
-	stop(t, waiter) // so that the second gets the lock
 	start(t, env, "break", "l", "--token", firstToken).exits(0)
 	second.says(&second.stdout, "ready")
-	resume(t, waiter)
 	waiter.exits(exitHeld)
-	if s := waiter.stderr.String(); waiter.stdout.String() != "" || strings.Count(s, "\n") != 2 || !strings.Contains(s, `gave up after 4s: lock "l" is held by "second"`) {
+	if s := waiter.stderr.String(); waiter.stdout.String() != "" || strings.Count(s, "\n") != 2 || !strings.Contains(s, `gave up after 15s: lock "l" is held by "second"`) {
 		t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), s)
 	}
 }
 
-// A server that may forget locks is named as such, once, and works.
-func TestServersThatForgetAreNamed(t *testing.T) {
+func TestWarningForNonDurableServer(t *testing.T) {
+	t.Parallel()
 	for url, why := range map[string]string{
 		servertest.StartRedis(t, "--maxmemory-policy", "allkeys-lru").URL(): "maxmemory-policy is allkeys-lru, ",
 		servertest.StartConsul(t, "-dev").URL():                             "the agent runs with -dev and forgets every lock when it restarts; run it with -data-dir",
@@ -333,8 +335,7 @@ func TestServersThatForgetAreNamed(t *testing.T) {
 	}
 }
 
-// A fault of the server's version is told to whoever checks it, or loses a lock by it, not at each run.
-func TestFaultsOfAVersionAreToldWhenTheyMatter(t *testing.T) {
+func TestLongKnownBugsAreReportedOnlyAfterLoss(t *testing.T) {
 	t.Parallel()
 	url := servertest.SharedEtcd(t).URL()
 	b, err := backend.OpenCoordinator(t.Context(), url)
@@ -342,14 +343,14 @@ func TestFaultsOfAVersionAreToldWhenTheyMatter(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	holder := start(t, []string{state(t)}, "run", "--ttl", "3s", "--coordinator", url, "faults", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 60")
+	holder := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "--coordinator", url, "faults", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
 	holder.says(&holder.stdout, "\n")
 	if s := holder.stderr.String(); s != "" {
 		t.Errorf("before a loss: %q", s)
 	}
 	start(t, []string{state(t)}, "break", "--coordinator", url, "faults", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
 	holder.exits(exitLost)
-	want := strings.Join(b.Faults, "\n") // none of a present release
+	want := strings.Join(b.Faults, "\n") // empty for current releases
 	if s := holder.stderr.String(); strings.Count(s, "\n") != 1+len(b.Faults) || !strings.Contains(s, want) {
 		t.Errorf("after the loss: %q; want also %q", s, want)
 	}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package cli
 
@@ -21,7 +21,7 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// job is a script under piton run, as far as its subcommands see it.
+// A job runs piton commands with the environment that piton run would give them.
 type job struct {
 	t     *testing.T
 	url   string
@@ -74,8 +74,9 @@ var sqlServers = map[string]func(t *testing.T) (url, one, two string){
 	},
 }
 
-// Statements of a script on real servers; testdata/sql.txtar has SQLite, and every mistake.
+// SQLite and usage errors are covered by testdata/sql.txtar.
 func TestSQLOnServers(t *testing.T) {
+	t.Parallel()
 	servers := maps.Clone(sqlServers)
 	servers["PgBouncer"] = func(t *testing.T) (url, one, two string) {
 		server := servertest.SharedPostgres(t)
@@ -107,10 +108,8 @@ func TestSQLOnServers(t *testing.T) {
 	}
 }
 
-// MariaDB commits at TRUNCATE, CALL and the like, which ends the admission. Another holder
-// that comes then is noticed before the next write, which would be committed by the next
-// such statement.
-func TestSQLIsAdmittedAgainAfterACommit(t *testing.T) {
+// On MariaDB, TRUNCATE or CALL may commit and let a newer holder in. The next write must fail.
+func TestSQLRechecksFenceAfterImplicitCommit(t *testing.T) {
 	t.Parallel()
 	j := newJob(t, servertest.SharedMariaDB(t).NewDatabase(t).URL())
 	j.sql(0, "", "-c", "CREATE TABLE a (v int); INSERT INTO a VALUES (1); CREATE TABLE scratch (v int); INSERT INTO a VALUES (1)")
@@ -121,17 +120,16 @@ func TestSQLIsAdmittedAgainAfterACommit(t *testing.T) {
 	j.sql(0, "2\n2\n", "-c", "SELECT v FROM a")
 }
 
-// A script that was frozen past its lease, together with all that would have ended it, is
-// refused by the database.
-func TestAFrozenScriptIsRefused(t *testing.T) {
+// With piton and its watcher frozen too, only the database can stop the stale script.
+func TestLongFrozenScriptIsRejected(t *testing.T) {
 	t.Parallel()
 	url := servertest.SharedPostgres(t).NewDatabase(t).URL()
-	env := []string{state(t), "PITON=" + os.Args[0], "PITON_GUARD=" + url, "FOLDER=" + t.TempDir()}
+	env := []string{"PITON_COORDINATOR=" + servertest.StartRedis(t).URL(), "PITON=" + os.Args[0], "PITON_GUARD=" + url, "DIR=" + t.TempDir()}
 	run := func(script string, ttl ...string) *program {
-		return start(t, env, "run", "--ttl", append(ttl, "30s")[0], "l", "--", "sh", "-c", `cd "$FOLDER"; `+script)
+		return start(t, env, "run", "--ttl", append(ttl, "30s")[0], "l", "--", "sh", "-c", `cd "$DIR"; `+script)
 	}
 	run(`"$PITON" sql -c "CREATE TABLE a (v int); INSERT INTO a VALUES (1)"`).exits(0)
-	first := run(`echo $$ $PPID ready; while [ ! -e go ]; do sleep 0.02; done; "$PITON" sql -c "UPDATE a SET v = 100"; echo code $?; exec sleep 60`, "5s")
+	first := run(`echo $$ $PPID ready; while [ ! -e go ]; do sleep 0.1; done; "$PITON" sql -c "UPDATE a SET v = 100"; echo code $?; exec sleep 600`, "10s")
 	first.says(&first.stdout, "ready")
 	var script, watcher int
 	if _, err := fmt.Sscan(first.stdout.String(), &script, &watcher); err != nil {
@@ -156,9 +154,8 @@ func TestAFrozenScriptIsRefused(t *testing.T) {
 	}
 }
 
-// A password that stands on the command line stays with piton run; one in the variable is
-// the script's, too.
-func TestGuardsAreHandedOn(t *testing.T) {
+// The command inherits a password from the environment, but not one from the command line.
+func TestGuardPasswordInheritance(t *testing.T) {
 	t.Parallel()
 	url := strings.Replace(servertest.SharedPostgres(t).NewDatabase(t).URL(), "@", ":s3cret@", 1)
 	script := []string{"l", "--", "sh", "-c", `"$PITON" sql -c "SELECT current_user"; code=$?; env | grep -c s3cret; exit $code`}
@@ -175,13 +172,13 @@ func TestGuardsAreHandedOn(t *testing.T) {
 	}
 }
 
-// TERM rolls back what is under way.
-func TestSQLIsInterrupted(t *testing.T) {
+func TestSQLRollsBackOnTerm(t *testing.T) {
+	t.Parallel()
 	d := servertest.SharedPostgres(t).NewDatabase(t)
 	j := newJob(t, d.URL())
 	j.sql(0, "", "-c", "CREATE TABLE a AS SELECT 1 AS v")
 	p := j.start("sql", "-c", "UPDATE a SET v = 2; SELECT pg_sleep(60)")
-	servertest.Eventually(t, 20*time.Second, func() bool {
+	servertest.Eventually(t, waitTimeout, func() bool {
 		return strings.TrimSpace(d.Query(t, "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(60)' AND datname = current_database()")) == "1"
 	}, "the second statement")
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
@@ -192,9 +189,8 @@ func TestSQLIsInterrupted(t *testing.T) {
 	j.sql(0, "1\n", "-c", "SELECT v FROM a")
 }
 
-// The server ends the transaction of a script that is frozen, before the next holder has
-// waited for long.
-func TestSQLIsFrozen(t *testing.T) {
+// The server aborts the idle transaction, so that the next holder can seal.
+func TestLongSQLFrozenClientIsAborted(t *testing.T) {
 	t.Parallel()
 	for name, server := range sqlServers {
 		t.Run(name, func(t *testing.T) {
@@ -210,7 +206,7 @@ func TestSQLIsFrozen(t *testing.T) {
 					written <- struct{}{}
 				}
 			})
-			near := j.url
+			directURL := j.url
 			j.url = address.ReplaceAllString(url, proxy.Addr())
 			p := j.start("sql", "-c", "UPDATE a SET v = 2; SELECT v FROM a")
 			<-written
@@ -227,7 +223,7 @@ func TestSQLIsFrozen(t *testing.T) {
 			if got := p.stderr.String(); !strings.HasSuffix(got, "; nothing was written\n") {
 				t.Errorf("stderr %q", got)
 			}
-			j.url, j.fence = near, piton.Fence{Lock: "l", Token: 6, Holder: "next"}
+			j.url, j.fence = directURL, piton.Fence{Lock: "l", Token: 6, Holder: "next"}
 			j.sql(0, "1\n", "-c", "SELECT v FROM a")
 		})
 	}
@@ -235,21 +231,20 @@ func TestSQLIsFrozen(t *testing.T) {
 
 var address = regexp.MustCompile(`127\.0\.0\.1:[0-9]+`)
 
-// The connection is cut at COMMIT. The server is asked what became of it; only when it
-// does not answer any more the outcome stays unknown.
-func TestSQLCommitIsCut(t *testing.T) {
+// The outcome is unknown only if the server stays unreachable.
+func TestLongSQLConnectionLostAtCommit(t *testing.T) {
 	t.Parallel()
 	greetings := map[string]string{"PostgreSQL": "database\x00", "MariaDB": "_password"}
 	for name, server := range sqlServers {
 		for _, c := range []struct {
-			what   string
-			dir    faultproxy.Direction
-			back   bool // new connections work
-			code   int
-			output string
-			value  string
+			what     string
+			dir      faultproxy.Direction
+			recovers bool // new connections work
+			code     int
+			output   string
+			value    string
 		}{
-			{"answer", faultproxy.ToClient, true, 0, "2\n", "2\n"},
+			{"response", faultproxy.ToClient, true, 0, "2\n", "2\n"},
 			{"request", faultproxy.ToServer, true, exitUnavailable, "nothing was written", "1\n"},
 			{"everything", faultproxy.ToClient, false, exitUnknown, "may or may not have been carried out; look at the data before repeating it", "2\n"},
 		} {
@@ -264,18 +259,18 @@ func TestSQLCommitIsCut(t *testing.T) {
 					case dir == faultproxy.ToServer && bytes.Contains(bytes.ToLower(data), []byte("commit\x00")),
 						dir == faultproxy.ToServer && bytes.HasSuffix(data, []byte("\x03COMMIT")):
 						proxy.Set(c.dir, faultproxy.Reset)
-					case c.back && bytes.Contains(data, []byte(greetings[name])):
+					case c.recovers && bytes.Contains(data, []byte(greetings[name])):
 						proxy.Set(c.dir, faultproxy.Pass)
 					}
 				})
-				near := j.url
+				directURL := j.url
 				j.url = address.ReplaceAllString(url, proxy.Addr())
 				p := j.start("sql", "-c", "UPDATE a SET v = 2; SELECT v FROM a")
 				p.exits(c.code)
 				if got := p.stdout.String() + p.stderr.String(); !strings.Contains(got, c.output) {
 					t.Errorf("stdout %q, stderr %q; want %q", p.stdout.String(), p.stderr.String(), c.output)
 				}
-				j.url = near
+				j.url = directURL
 				j.sql(0, c.value, "-c", "SELECT v FROM a")
 			})
 		}

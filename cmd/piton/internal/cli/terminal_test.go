@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,7 +26,7 @@ func openTerminal(t *testing.T, script string) *terminal {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
-		t.Skip("no pseudo terminals here: ", err)
+		t.Fatal(err)
 	}
 	n, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)
 	if err != nil {
@@ -68,9 +67,9 @@ func openTerminal(t *testing.T, script string) *terminal {
 	return tt
 }
 
-func (tt *terminal) shows(text string) {
+func (tt *terminal) waitOutput(text string) {
 	tt.t.Helper()
-	within(tt.t, 10*time.Second, func() error {
+	within(tt.t, waitTimeout, func() error {
 		if !strings.Contains(tt.seen.String(), text) {
 			return fmt.Errorf("terminal shows %q, not %q", tt.seen.String(), text)
 		}
@@ -78,7 +77,7 @@ func (tt *terminal) shows(text string) {
 	})
 }
 
-func (tt *terminal) types(keys string) {
+func (tt *terminal) send(keys string) {
 	tt.t.Helper()
 	if _, err := tt.master.WriteString(keys); err != nil {
 		tt.t.Fatal(err)
@@ -89,38 +88,37 @@ func TestTerminalBelongsToTheCommand(t *testing.T) {
 	t.Parallel()
 	tt := openTerminal(t, `
 trap : INT
-"$PITON" run l -- sh -c 'trap "echo interrupted; exit 3" INT; echo one; read x; echo "<$x>"; while :; do sleep 0.02; done'
+"$PITON" run l -- sh -c 'trap "echo interrupted; exit 3" INT; echo one; read x; echo "<$x>"; while :; do sleep 0.1; done'
 echo "code=$?"
 read y
 echo "back=$y"`)
-	tt.shows("one")
-	tt.types("hello\n") // only the foreground group may read
-	tt.shows("<hello>")
-	tt.types("\x03") // Ctrl-C reaches the command, not piton
-	tt.shows("interrupted")
-	tt.shows("code=3")
-	tt.types("again\n") // the shell has its terminal back
-	tt.shows("back=again")
+	tt.waitOutput("one")
+	tt.send("hello\n") // only the foreground group may read
+	tt.waitOutput("<hello>")
+	tt.send("\x03") // Ctrl-C reaches the command, not piton
+	tt.waitOutput("interrupted")
+	tt.waitOutput("code=3")
+	tt.send("again\n") // the shell has its terminal back
+	tt.waitOutput("back=again")
 }
 
 func TestCommandCannotBeSuspended(t *testing.T) {
 	t.Parallel()
 	tt := openTerminal(t, `"$PITON" run l -- sh -c 'echo one; read x; echo "<$x>"'; echo "code=$?"`)
-	tt.shows("one")
-	tt.types("\x1a") // Ctrl-Z
-	tt.types("hello\n")
-	tt.shows("<hello>")
-	tt.shows("code=0")
+	tt.waitOutput("one")
+	tt.send("\x1a") // Ctrl-Z
+	tt.send("hello\n")
+	tt.waitOutput("<hello>")
+	tt.waitOutput("code=0")
 }
 
-func TestTerminalIsHandedOverOnDemand(t *testing.T) {
+func TestTerminalIsPassedOnDemand(t *testing.T) {
 	t.Parallel()
-	// stdout is a pipe: the reader at its end might need the terminal, so that
-	// the command gets it only when it reads from it.
+	// The other end of the pipe might be a pager, so the command gets the terminal only on a read.
 	tt := openTerminal(t, `"$PITON" run l -- sh -c 'echo one; read x; echo "<$x>"' | cat; read y; echo "back=$y"`)
-	tt.shows("one")
-	tt.types("hello\n")
-	tt.shows("<hello>")
-	tt.types("again\n")
-	tt.shows("back=again")
+	tt.waitOutput("one")
+	tt.send("hello\n")
+	tt.waitOutput("<hello>")
+	tt.send("again\n")
+	tt.waitOutput("back=again")
 }

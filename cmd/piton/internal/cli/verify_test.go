@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package cli
 
@@ -10,7 +10,6 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// A script that shows its fence, and one that was left behind, in the ledgers of servers.
 func TestVerifyOnServers(t *testing.T) {
 	t.Parallel()
 	t.Run("PostgreSQL", func(t *testing.T) {
