@@ -12,126 +12,93 @@ import (
 )
 
 const (
-	// A coordinator that has not answered at all is given up after this many
-	// tries, or after two when they took this long.
-	triesUnanswered = 3
-	timeUnanswered  = 2 * time.Second
-	longestTry      = 5 * time.Second // of one call of Acquire
+	// Acquire gives up on a coordinator that has never responded after maxInitialAttempts, or
+	// after two attempts if they took initialRetryWindow or longer.
+	maxInitialAttempts = 3
+	initialRetryWindow = 2 * time.Second
+
+	maxRequestTimeout = 5 * time.Second
 )
 
-// acquisition is one call of Acquire.
+// An acquisition is the state of one call to Acquire or TryAcquire.
 type acquisition struct {
 	*Locker
-	lock  string
-	wait  bool
-	start time.Duration
-	turn  *turn
+	lock   string
+	wait   bool    // false for TryAcquire
+	ticket *ticket // position in the local queue; nil for TryAcquire
 
-	answered bool                   // the coordinator has answered in this call
-	silence  error                  // why the last attempt had no answer, if ctx was not why
-	unheard  []<-chan answer[Grant] // attempts that may have been granted; nil: the driver has returned
-	told     bool                   // EventWaiting was emitted
-	held     *HeldError
-	waiting  waiting
+	responded bool       // the coordinator has responded at least once
+	lastErr   error      // the latest request failure, other than cancellation
+	held      *HeldError // the latest refusal that was followed by a wait
+	waiting   waitState
+
+	// pendingAttempts has an entry for each request whose outcome is unknown. The channel
+	// receives when the driver returns; it is nil if the driver has already returned.
+	pendingAttempts []<-chan result[Grant]
 }
 
 func (l *Locker) acquire(ctx context.Context, lock string, wait bool) (*Lease, error) {
 	if err := ValidateLock(lock); err != nil {
 		return nil, err
 	}
-	if !l.enter(false) {
+	if !l.tasks.start() {
 		return nil, ErrClosed
 	}
-	defer l.leave()
-	a := &acquisition{Locker: l, lock: lock, wait: wait, start: l.clock.Now()}
-	if a.over(ctx) != nil {
-		return nil, a.ended(ctx)
+	defer l.tasks.done()
+
+	start := l.clock.Now()
+	a := &acquisition{Locker: l, lock: lock, wait: wait}
+	if a.cancelCause(ctx) != nil {
+		return nil, a.canceledError(ctx)
 	}
 	if wait {
-		if a.turn = l.queue.join(ctx, l.closing.Done(), lock); a.turn == nil {
-			return nil, a.ended(ctx)
+		if a.ticket = l.queue.join(ctx, l.closing.Done(), lock); a.ticket == nil {
+			return nil, a.canceledError(ctx)
 		}
-		defer l.queue.leave(a.turn)
+		defer l.queue.leave(a.ticket)
 	}
 	for {
-		lease, err := a.once(ctx)
+		lease, err := a.acquireAndSeal(ctx)
 		if err == nil {
-			l.emit(Event{Kind: EventAcquired, Lock: lock, Token: lease.Token(), Holder: lease.Fence().Holder, Took: l.clock.Now() - a.start})
+			l.emit(newEvent(EventAcquired, lease.Fence(), l.clock.Now()-start, nil))
 			return lease, nil
 		}
-		if again := errors.Is(err, ErrLost) && wait && a.over(ctx) == nil; !again {
+		// The caller never saw a lease that was lost during sealing, so Acquire can start over.
+		if retry := errors.Is(err, ErrLost) && wait && a.cancelCause(ctx) == nil; !retry {
 			return nil, err
 		}
 	}
 }
 
-// over is why the acquisition has to end: nil, the cause of ctx, or ErrClosed.
-func (a *acquisition) over(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	select {
-	case <-a.closing.Done():
-		return ErrClosed
-	default:
-		return nil
-	}
-}
-
-// once makes one acquisition under one holder id: the grant, then the seals.
-func (a *acquisition) once(ctx context.Context) (*Lease, error) {
-	holder := newHolder()
-	grant, sent, err := a.granted(ctx, holder)
+// acquireAndSeal obtains a grant under a new holder ID and seals the guards with it.
+func (a *acquisition) acquireAndSeal(ctx context.Context) (*Lease, error) {
+	grant, sent, err := a.waitForGrant(ctx, newHolderID())
 	if err != nil {
 		return nil, err
 	}
-	lease := a.keep(ctx, grant, sent)
-	a.watchLate(lease)
+	lease := a.startLease(ctx, grant, sent)
+	a.releaseLateGrants(lease)
 	if err := a.seal(ctx, lease); err != nil {
-		a.beats.end(lease, err)
+		a.scheduler.end(lease, err)
 		a.discard(ctx, lease)
 		return nil, err
 	}
 	return lease, nil
 }
 
-func newHolder() string {
+func newHolderID() string {
 	var id [16]byte
 	rand.Read(id[:])
 	return hex.EncodeToString(id[:])
 }
 
-// keep makes a lease of a grant; its heartbeat runs from here on.
-func (l *Locker) keep(values context.Context, g Grant, sent time.Duration) *Lease {
-	lease := &Lease{locker: l, first: g}
-	lease.grant.Store(&lease.first)
-	lease.values = leaseContext{values, lease}
-	lease.ctx, lease.cancel = context.WithCancelCause(&lease.values)
-	l.enter(true)
-	l.beats.add(lease, sent)
-	select {
-	case <-l.closing.Done(): // Close ends what it finds kept
-		l.beats.stopAll(ErrClosed)
-	default:
-	}
-	return lease
-}
-
-// discard gives back a lease that was not handed out. It waits for the answer,
-// so that whoever gets the error finds the lock free, but not longer than ctx.
-func (a *acquisition) discard(ctx context.Context, lease *Lease) {
-	ctx, cancel := a.untilClosed(ctx)
-	defer cancel()
-	_ = lease.release(ctx)
-	lease.gone()
-}
-
-// granted asks until the coordinator grants the lock to holder.
-func (a *acquisition) granted(ctx context.Context, holder string) (Grant, time.Duration, error) {
+// waitForGrant requests the lock until it is granted to holder; TryAcquire stops at the first
+// refusal. It also returns the time at which the successful request was sent.
+func (a *acquisition) waitForGrant(ctx context.Context, holder string) (Grant, time.Duration, error) {
 	r := Request{Lock: a.lock, Holder: holder, Owner: a.owner, TTL: a.ttl}
-	defer a.stopWaiting()
+	defer a.unsubscribe()
 	for {
-		grant, sent, err := a.ask(ctx, r)
+		grant, sent, err := a.request(ctx, r)
 		switch {
 		case err == nil:
 			return grant, sent, nil
@@ -139,178 +106,120 @@ func (a *acquisition) granted(ctx context.Context, holder string) (Grant, time.D
 			a.cleanUp(ctx, r)
 			return Grant{}, 0, err
 		}
-		var held *HeldError
-		errors.As(err, &held)
+		held, _ := errors.AsType[*HeldError](err)
 		if held == nil {
 			held = &HeldError{Lock: a.lock}
 		}
-		a.held = held
-		if !a.told {
-			a.told = true
+		if a.held == nil {
 			a.emit(Event{Kind: EventWaiting, Lock: a.lock, Holder: holder, Err: held})
 		}
+		a.held = held
 		a.subscribe(ctx, holder)
-		if err := a.pause(ctx, held.Remaining); err != nil {
+		if err := a.waitForRelease(ctx, held.Remaining); err != nil {
 			a.cleanUp(ctx, r)
 			return Grant{}, 0, err
 		}
 	}
 }
 
-// ended is the error of an acquisition that is over.
-func (a *acquisition) ended(ctx context.Context) error {
-	why := a.over(ctx)
-	if a.held != nil {
-		return fmt.Errorf("piton: waiting for lock %q (%s): %w", a.lock, a.held.Error(), why)
-	}
-	// An outage is another answer than a wait in vain. Who cancels at once, before
-	// any attempt failed, has not found out.
-	late := len(a.unheard) > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded)
-	switch {
-	case a.answered:
-	case a.silence != nil:
-		return fmt.Errorf("piton: acquiring lock %q: %w (%w: %w)", a.lock, why, ErrUnavailable, a.silence)
-	case late:
-		return fmt.Errorf("piton: acquiring lock %q: %w (%w: no response)", a.lock, why, ErrUnavailable)
-	}
-	return fmt.Errorf("piton: acquiring lock %q: %w", a.lock, why)
-}
-
-func (a *acquisition) patience() time.Duration { return min(a.ttl/3, longestTry) }
-
-// ask asks for one grant until there is an answer: granted or held. An attempt
-// without an answer may have been granted, or may be yet, so it is repeated under
-// the same holder id; whoever gives that up calls cleanUp.
-func (a *acquisition) ask(ctx context.Context, r Request) (Grant, time.Duration, error) {
-	began := a.clock.Now()
-	pause := 5 * time.Millisecond
-	for tries := 1; ; tries++ {
-		grant, sent, late, err := a.send(ctx, r)
+// request sends r until the coordinator grants or refuses it. An attempt that got no response
+// may still have been granted, so retries keep the same holder ID, and a caller that gives up
+// must call cleanUp.
+func (a *acquisition) request(ctx context.Context, r Request) (Grant, time.Duration, error) {
+	start := a.clock.Now()
+	backoff := 5 * time.Millisecond
+	for attempts := 1; ; attempts++ {
+		sent := a.clock.Now()
+		grant, pending, err := a.send(ctx, r)
 		if err == nil {
-			if err = checkGrant(grant, r); err == nil {
-				a.answered = true
-				return grant, sent, nil
-			}
+			err = validateGrant(grant, r)
 		}
-		if errors.Is(err, ErrHeld) {
-			a.answered = true
-			return Grant{}, 0, err
+		if err == nil || errors.Is(err, ErrHeld) {
+			a.responded = true
+			return grant, sent, err
 		}
-		a.unheard = append(a.unheard, late)
-		if a.over(ctx) != nil {
-			return Grant{}, 0, a.ended(ctx)
+		a.pendingAttempts = append(a.pendingAttempts, pending)
+		if a.cancelCause(ctx) != nil {
+			return Grant{}, 0, a.canceledError(ctx)
 		}
-		a.silence = err
-		if a.givesUp(tries, a.clock.Now()-began) {
+		a.lastErr = err
+		if a.shouldGiveUp(attempts, a.clock.Now()-start) {
 			return Grant{}, 0, fmt.Errorf("piton: acquiring lock %q: %w: %w", r.Lock, ErrUnavailable, err)
 		}
 		select {
-		case <-time.After(clock.Around(pause)):
-			pause = min(pause*8, time.Second)
+		case <-time.After(clock.Around(backoff)):
+			backoff = min(backoff*8, time.Second)
 		case <-ctx.Done():
-			return Grant{}, 0, a.ended(ctx)
+			return Grant{}, 0, a.canceledError(ctx)
 		case <-a.closing.Done():
-			return Grant{}, 0, a.ended(ctx)
+			return Grant{}, 0, a.canceledError(ctx)
 		}
 	}
 }
 
-func (a *acquisition) givesUp(tries int, took time.Duration) bool {
+func (a *acquisition) shouldGiveUp(attempts int, elapsed time.Duration) bool {
 	switch {
 	case !a.wait:
-		return tries >= 2
-	case a.answered:
-		return took >= a.ttl
+		return attempts >= 2
+	case a.responded: // the address is right, so the coordinator may just be restarting
+		return elapsed >= a.ttl
 	default:
-		return tries >= triesUnanswered || tries >= 2 && took >= timeUnanswered
+		return attempts >= maxInitialAttempts || attempts >= 2 && elapsed >= initialRetryWindow
 	}
 }
 
-// send makes one attempt. late gets the answer if there was none in time.
-func (a *acquisition) send(ctx context.Context, r Request) (g Grant, sent time.Duration, late <-chan answer[Grant], err error) {
-	ctx, cancel := context.WithTimeout(ctx, a.patience())
+// send makes one attempt. Its results are those of callInterruptibly.
+func (a *acquisition) send(ctx context.Context, r Request) (Grant, <-chan result[Grant], error) {
+	ctx, cancel := context.WithTimeout(ctx, a.requestTimeout())
 	defer cancel()
-	sent = a.clock.Now()
 	queuer := a.waiting.queuer
-	g, late, err = call(ctx, a.closing.Done(), func(ctx context.Context) (Grant, error) {
+	return callInterruptibly(ctx, a.closing.Done(), func(ctx context.Context) (Grant, error) {
 		if queuer != nil {
 			return queuer.Queue(ctx, r)
 		}
 		return a.coord.Acquire(ctx, r)
 	})
-	return g, sent, late, err
 }
 
-// cleanUp gives back a place in the coordinator's queue, and what attempts without an
-// answer, if there were any, may have been granted, after they have settled, or after
-// a TTL when one never does.
-func (a *acquisition) cleanUp(ctx context.Context, r Request) {
-	unheard := a.unheard
-	a.unheard = nil
-	if len(unheard) == 0 && a.waiting.queuer == nil {
-		return
-	}
-	ctx = context.WithoutCancel(ctx)
-	a.background(func() {
-		a.settle(unheard)
-		a.forgo(ctx, r.Lock, r.Holder)
-	})
-}
+func (a *acquisition) requestTimeout() time.Duration { return min(a.ttl/3, maxRequestTimeout) }
 
-// watchLate gives back what an attempt that had no answer is granted when its lease,
-// by a later attempt of the same holder, has been given back already. A lease that is only
-// lost may still have its work, which is to be alone for as long as the coordinator lets it.
-func (a *acquisition) watchLate(lease *Lease) {
-	unheard := a.unheard
-	a.unheard = nil
-	if len(unheard) == 0 {
-		return
-	}
-	a.background(func() {
-		a.settle(unheard)
-		if f := lease.Fence(); lease.returned.Load() {
-			lease.doubtful.Store(true) // this may come before the lease's own release
-			a.forgo(context.Background(), f.Lock, f.Holder)
-		}
-	})
-}
-
-// settle waits until the driver has returned from each attempt, for a TTL at most.
-func (a *acquisition) settle(attempts []<-chan answer[Grant]) {
-	timer := time.NewTimer(a.ttl)
-	defer timer.Stop()
-	for _, late := range attempts {
-		if late == nil {
-			continue
-		}
-		select {
-		case <-late:
-		case <-timer.C:
-			return
-		}
-	}
-}
-
-// forgo gives back whatever holder has.
-func (a *acquisition) forgo(ctx context.Context, lock, holder string) {
-	b := a.giveBack(ctx, Grant{Fence: Fence{Lock: lock, Holder: holder}})
-	b.wait(nil)
-	if b.err != nil && !errors.Is(b.err, ErrLost) {
-		a.emit(Event{Kind: EventReleaseFailed, Lock: lock, Holder: holder, Err: b.err})
-	}
-	a.queue.poke(lock)
-}
-
-// checkGrant refuses what no coordinator may grant: a lease on such an answer
-// would be none.
-func checkGrant(g Grant, r Request) error {
+// validateGrant rejects a grant that violates the Coordinator contract.
+func validateGrant(g Grant, r Request) error {
 	switch {
 	case g.Lock != r.Lock || g.Holder != r.Holder:
 		return fmt.Errorf("piton: the coordinator granted %v; want holder %s and lock %q", g.Fence, r.Holder, r.Lock)
 	case g.Token <= r.Floor || g.Token > MaxToken:
 		return fmt.Errorf("piton: the coordinator granted token %d; want %d to %d", g.Token, r.Floor+1, MaxToken)
-	case g.TTL <= margin(g.TTL):
+	case g.TTL <= driftMargin(g.TTL):
 		return fmt.Errorf("piton: the coordinator granted a TTL of %v, too short to use", g.TTL)
 	}
 	return nil
+}
+
+// cancelCause returns the cause of ctx if it is done, ErrClosed if the Locker is closed, or nil.
+func (a *acquisition) cancelCause(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if a.closing.Err() != nil {
+		return ErrClosed
+	}
+	return nil
+}
+
+// canceledError wraps cancelCause, adding ErrUnavailable if there is evidence of an outage.
+func (a *acquisition) canceledError(ctx context.Context) error {
+	cause := a.cancelCause(ctx)
+	// A deadline that passes with a request in flight suggests an outage. An explicit
+	// cancellation does not.
+	timedOut := len(a.pendingAttempts) > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	switch {
+	case a.held != nil:
+		return fmt.Errorf("piton: waiting for lock %q (%s): %w", a.lock, a.held.Error(), cause)
+	case !a.responded && a.lastErr != nil:
+		return fmt.Errorf("piton: acquiring lock %q: %w (%w: %w)", a.lock, cause, ErrUnavailable, a.lastErr)
+	case !a.responded && timedOut:
+		return fmt.Errorf("piton: acquiring lock %q: %w (%w: no response)", a.lock, cause, ErrUnavailable)
+	}
+	return fmt.Errorf("piton: acquiring lock %q: %w", a.lock, cause)
 }

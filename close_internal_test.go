@@ -28,17 +28,17 @@ func TestCloseEndsALeaseThatIsJustGranted(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make(chan *Lease, 1)
-		l.beats.mu.Lock()
+		l.scheduler.mu.Lock()
 		go func() {
 			lease, _ := l.Acquire(context.Background(), "a")
 			got <- lease
 		}()
 		for busy := 0; busy < 2; { // until the lease has been counted
-			l.mu.Lock()
-			busy = l.busy
-			l.mu.Unlock()
+			l.tasks.mu.Lock()
+			busy = l.tasks.active
+			l.tasks.mu.Unlock()
 		}
-		l.beats.mu.Unlock()
+		l.scheduler.mu.Unlock()
 		_ = l.Close(dead)
 		if lease := <-got; lease != nil {
 			if err := lease.Err(); !errors.Is(err, ErrClosed) {

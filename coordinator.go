@@ -5,92 +5,91 @@ import (
 	"time"
 )
 
-// Request asks a coordinator for a grant.
+// A Request is the argument to [Coordinator.Acquire].
 type Request struct {
-	Lock   string        // valid by [ValidateLock]
-	Holder string        // random id of this acquisition; the same in every retry of it
-	Owner  string        // label for people, may be empty; never compared
-	TTL    time.Duration // how long the grant lasts without a renewal
-	Floor  Token         // the granted token must be greater; 0 when there is no demand
+	Lock   string        // a name that passes [ValidateLock]
+	Holder string        // random ID of the acquisition, unchanged across retries
+	Owner  string        // informational label; may be empty
+	TTL    time.Duration // how long the grant should last without renewal
+	Floor  Token         // the granted token must be greater than this; usually 0
 }
 
-// Grant is what a coordinator returns.
+// A Grant is a coordinator's record that a holder has a lock.
 type Grant struct {
 	Fence
-	TTL time.Duration // what the coordinator really granted; never longer than it keeps
-	Ref string        // the driver's own handle, opaque to everyone else
+	TTL time.Duration // minimum lifetime of the grant; may differ from the requested TTL
+	Ref string        // opaque handle for the driver's own use
 }
 
-// Coordinator grants leases. Drivers do no waiting, retrying, jitter, logging or
-// clock arithmetic; [Locker] and [Lease] do that once for all of them.
+// A Coordinator grants locks. Drivers implement it; applications pass it to [New] and use the
+// [Locker]. Package locktest has the conformance tests.
 //
-// Each method has three outcomes: done (nil), refused ([ErrHeld], [ErrLost]) or,
-// with any other error, unknown: the request may or may not have been carried
-// out. A Coordinator is safe for concurrent use.
+// Each method performs one atomic step. Waiting, retries and renewal timing are left to the
+// Locker. A nil error means that the step took effect, and [ErrHeld] or [ErrLost] that it was
+// refused. Any other error means that the outcome is unknown.
+//
+// Implementations must be safe for concurrent use.
 type Coordinator interface {
-	// Acquire makes one attempt and never waits for the lock.
+	// Acquire tries once to acquire the lock. It returns a [*HeldError] if another holder has it.
 	//
-	// It is idempotent per holder: when r.Holder already holds the lock, Acquire
-	// returns that grant again with its time started anew, and lifts its token
-	// above r.Floor if it is not above it yet. This answers lost replies and
-	// repairs a coordinator that lost its counter. A token is at most [MaxToken];
-	// a Floor that leaves no room is an error.
-	// When another holder has it: a *[HeldError].
+	// If r.Holder already has the lock, Acquire restarts the TTL and returns the same grant,
+	// raising its token above r.Floor if necessary. This lets the Locker retry after a lost
+	// response and repair a token. It is an error if the token would exceed [MaxToken].
 	Acquire(ctx context.Context, r Request) (Grant, error)
 
-	// Renew starts the time of exactly this grant (lock, token, holder) anew. If
-	// the grant has ended, is missing or another's: a *[LostError]; nothing changes.
+	// Renew restarts the TTL of g. Unless the lock is currently held with g's token and holder,
+	// it changes nothing and returns a [*LostError].
 	Renew(ctx context.Context, g Grant) (Grant, error)
 
-	// Release ends the grant and is idempotent: releasing a grant that has ended
-	// and whose lock is free, or that was already released, is nil. If another holder has the
-	// lock now: a *[LostError] with ReasonTaken and that holder's token in By; nothing changes.
-	// If the grant ended by itself and the lock is free, a *[LostError] with ReasonExpired
-	// may be returned only if the driver can tell it from a repeated release.
+	// Release ends g. If another holder has the lock, it changes nothing and returns a
+	// [*LostError] with [ReasonTaken] and that holder's token.
 	//
-	// A grant with Token 0 stands for whatever g.Holder holds: the clean-up after an
-	// attempt whose reply was lost.
+	// If the lock is already free, Release returns nil. A driver that can distinguish expiry from
+	// a repeated release may report expiry as a LostError with [ReasonExpired].
+	//
+	// A zero g.Token matches any grant of g.Holder. The Locker uses this to clean up after an
+	// Acquire whose response was lost.
 	Release(ctx context.Context, g Grant) error
 }
 
-// Waiter is an optional interface of a [Coordinator]: push wake-up. Without it
-// waiting polls with jitter and a growing delay.
+// Waiter is an optional interface that a [Coordinator] implements to notify waiters of a release.
+// Without it, the Locker polls with backoff and jitter.
 type Waiter interface {
-	// Watch subscribes to the ends of lock. A value arrives on hints whenever lock
-	// may have become free (capacity 1, dropped when full). A hint is not a
-	// promise, and its absence proves nothing: the caller looks again by itself at
-	// the latest when the lease that it waits for can be over. When Watch returns,
-	// every later end of the lock causes a hint as long as the connection lives.
-	// stop ends the subscription and frees what it used; it may be called twice.
+	// Watch subscribes to releases of lock. After it returns, and while the connection lasts,
+	// hints receives a value whenever the lock may have become free. The channel has capacity 1,
+	// and further values are dropped.
+	//
+	// Hints may be spurious or lost, so the caller also retries when the current grant is due to
+	// expire. The stop function ends the subscription and may be called more than once.
 	Watch(ctx context.Context, lock string) (hints <-chan struct{}, stop func(), err error)
 }
 
-// Queuer is an optional interface of a [Coordinator]: those who wait are served
-// first come, first served, and the end of a lease is the grant of the next.
-// Without it whoever asks first after the end gets the lock. A Queuer is not used as a [Waiter].
+// Queuer is an optional interface that a [Coordinator] implements to serve waiters in arrival
+// order across processes. Without it, the first request after a release gets the lock. If a
+// coordinator implements both Queuer and [Waiter], the Locker uses Queuer.
 type Queuer interface {
-	// Queue is Acquire for a holder that waits. When another holder has the lock, or
-	// others wait since before, r.Holder keeps its place in the lock's queue, or gets
-	// the last one if it has none, and the answer is a *[HeldError]. When its turn has
-	// come, Queue returns the grant.
+	// Queue is like Acquire, but if the lock is held or earlier waiters are queued, it appends
+	// r.Holder to the queue and returns a [*HeldError]. A holder that is already queued keeps its
+	// position. Releasing with a zero token leaves the queue.
 	//
-	// Only a holder with a subscription of [Queuer.Turns] may queue: its turn passes
-	// when it cannot be told, and when it was told and does not ask in the
-	// coordinator's claim time. A place is given up by Release with Token 0.
+	// The holder must first subscribe with Turns. It is skipped if it cannot be notified or does
+	// not call Queue within the coordinator's claim timeout.
 	Queue(ctx context.Context, r Request) (Grant, error)
 
-	// Turns subscribes holder to what lock's queue tells it: how long from now it
-	// should call Queue again, 0 when its turn has come. The channel has capacity 1; of
-	// several values the least is kept. As with [Waiter], a value is a hint, and the
-	// caller looks again by itself, within five seconds, and at the latest when the lease that
-	// it waits for can be over. stop ends the subscription; it may be called twice.
-	Turns(ctx context.Context, lock, holder string) (looks <-chan time.Duration, stop func(), err error)
+	// Turns subscribes holder to notifications from the lock's queue. Each value is the delay after
+	// which to call Queue again; 0 means that it is the holder's turn. The channel has capacity 1
+	// and keeps the smallest unread value.
+	//
+	// Notifications may be lost, so the caller also retries every five seconds and when the current
+	// grant is due to expire. The stop function ends the subscription and may be called more than
+	// once.
+	Turns(ctx context.Context, lock, holder string) (retryAfter <-chan time.Duration, stop func(), err error)
 }
 
-// BatchRenewer is an optional interface of a [Coordinator]: many renewals in one
-// round trip. Without it each lease is renewed by a call of its own.
+// BatchRenewer is an optional interface that a [Coordinator] implements to renew many grants in
+// one round trip.
 type BatchRenewer interface {
-	// RenewBatch renews each grant as Renew does. results[i] belongs to grants[i].
+	// RenewBatch renews each grant as Renew does and returns one result per grant, in order.
 	RenewBatch(ctx context.Context, grants []Grant) (results []RenewResult)
 }
 
@@ -100,31 +99,32 @@ type RenewResult struct {
 	Err   error
 }
 
-// Held describes a lock that is held, as the coordinator sees it.
+// Held describes a held lock, as reported by an [Inspector]. Durations are measured by the
+// coordinator's clock.
 type Held struct {
-	Lock      string
-	Token     Token
-	Owner     string        // label, may be empty
-	Remaining time.Duration // until it ends unless renewed, by the coordinator's clock; 0 where unknown
-
-	// HeartbeatAge is how long ago the lock was granted or last renewed, by the
-	// coordinator's clock; 0 where it does not tell that, as Consul.
-	HeartbeatAge time.Duration
+	Lock         string
+	Token        Token
+	Owner        string        // the holder's label; may be empty
+	Remaining    time.Duration // time until the grant expires unless renewed; 0 if unknown
+	HeartbeatAge time.Duration // time since the grant or its last renewal; 0 if unknown
 }
 
-// Inspector is an optional interface of a [Coordinator]: what is held now, for
-// operators. The holder id is left out on purpose, since it is what proves ownership.
+// Inspector is an optional interface that a [Coordinator] implements to show operators which locks
+// are held. It omits holder IDs because they prove ownership.
 type Inspector interface {
-	// Get returns the present holder of lock; ok is false when the lock is free.
+	// Get returns the current holder of lock. If the lock is free, ok is false.
 	Get(ctx context.Context, lock string) (held Held, ok bool, err error)
-	// List returns held locks whose names start with prefix, sorted by name, at most limit (0: no limit).
-	// An error may come with a part of them, of which some may have nothing but their names.
+
+	// List returns up to limit held locks whose names start with prefix, sorted by name. A limit
+	// of 0 means no limit. An error may come with a partial list, in which some entries have only
+	// Lock set.
 	List(ctx context.Context, prefix string, limit int) ([]Held, error)
 }
 
-// Breaker is an optional interface of a [Coordinator]: an operator's forced release.
+// Breaker is an optional interface that a [Coordinator] implements to let operators release a
+// lock by force.
 type Breaker interface {
-	// Break ends the grant of lock with exactly this token. A lock that is free: (false, nil).
-	// A present token that differs: a *[HeldError] that describes the present holder; nothing changes.
+	// Break releases lock if it is held with the given token and reports whether it did. A free
+	// lock is not an error. If the token differs, Break changes nothing and returns a [*HeldError].
 	Break(ctx context.Context, lock string, token Token) (broken bool, err error)
 }

@@ -1,12 +1,6 @@
-// Package piton provides distributed locks that cannot corrupt data.
+// Package piton provides distributed locks with fencing tokens.
 //
-// A worker that stops for longer than its lock lasts (garbage collection, a
-// stalled socket, a frozen container, swap) does not notice that another worker
-// has the lock now, and writes: a phantom write. No lock service can prevent
-// that, because between the last check and the write there is always room for a
-// pause. Piton's locks carry a fencing token that only grows, and the storage
-// refuses a write whose token is not the newest it has recorded, in the same
-// atomic step as the write.
+// Create one [Locker] per process and run each critical section with [Locker.Do]:
 //
 //	locker, err := piton.New(coordinator, piton.WithGuards(guard))
 //	...
@@ -17,57 +11,39 @@
 //		})
 //	})
 //
-// A [Coordinator] grants leases; a [Guard] is the storage's side. Packages
-// memlock, sqlite/sqlitelock, redis/redislock and etcd/etcdlock are coordinators,
-// sqlguard is a guard; locktest and guardtest are what each of them has to keep.
+// Do waits for the lock, renews it while the function runs, cancels the function's context if
+// the lock is lost, and releases the lock when the function returns.
 //
-// # The life of a lease
+// # Fencing
 //
-//	           Acquire                            Release
-//	(asking) ----------> granted --> sealed = held --------> released
-//	    |                   |            |  ^                   ^
-//	    | unknown: again    | StaleError |  | renewed           | Release, later
-//	    | under the same    v            |  | every TTL/3       |
-//	    | holder id      repaired        +--+                   |
-//	    |                                |                      |
-//	    +-- gives up: cleaned up         +--> lost, or closed --+
+// A process can pause for longer than its lock lasts, then resume and write while another
+// process holds the lock. No lock service can prevent this phantom write, because a pause can
+// always fall between the last check and the write. The storage has to reject it.
 //
-// A lease is handed out when every guard has recorded its fence, and not before:
-// from then on no earlier holder can write. The heartbeat runs from the grant
-// on. A lease that was lost stays lost, whatever a late answer says.
+//   - A [Coordinator] grants a lock for a limited time, the TTL. Packages such as redislock,
+//     etcdlock, pgxlock and memlock provide coordinators.
+//   - A [Lease] is a held lock. Its [Fence] contains a token that increases with each new holder.
+//   - A [Guard] protects a storage system. It records the newest fence of each lock, the
+//     high-water mark, and admits a write only if it carries that fence. Packages such as
+//     sqlguard, pgxguard and s3guard provide guards.
+//   - To seal a guard is to raise its high-water mark. A Locker seals its guards before it returns
+//     a lease, so no earlier holder can change what the new holder reads.
 //
-// # The trust window
+// Writes that bypass the guard are not protected.
 //
-//	sent          trusted end                    the coordinator's end
-//	 |----------------|--- margin ---|---- way of the request ----|
-//	 |<------------- granted TTL --->|
+// # Losing a lease
 //
-// The holder counts from before the request was sent, the coordinator from when
-// it arrived, so the holder's end comes first whatever the network does. The
-// margin, 1 % of the TTL and 2 ms, covers clocks of different rates. Clocks of
-// two machines are never compared. On Linux the time that the machine was
-// suspended counts.
+// By default a heartbeat renews each lease every TTL/3. The lease is lost, and its context is
+// canceled, when two consecutive heartbeats fail, when the coordinator no longer has the grant,
+// or when the lease deadline passes. A lost lease never becomes valid again.
 //
-// # What happens when
+// The lease deadline is one TTL after the last successful request was sent, minus 1% of the TTL
+// and 2 ms for clock drift. The coordinator counts from when the request arrived, so the
+// deadline comes before the grant expires. Clocks of different machines are never compared.
 //
-//	a renewal fails             it is tried again within a second, several times
-//	                            until the next heartbeat; the lease goes on
-//	two heartbeats fail         the lease is lost at two thirds of the TTL (ReasonRenewal)
-//	a renewal hangs             the lease is lost at its trusted end (ReasonExpired)
-//	the coordinator says no     lost at once (ReasonTaken, ReasonMissing)
-//	the process is frozen       its writes are refused by the guard; lost when it wakes up
-//	the machine was suspended   lost within half a second of waking up; Err knows at once
-//	the coordinator forgets     the guard refuses the seal, and the holder asks for a
-//	                            token above the mark (a repair) before it works
-//	a reply to Acquire is lost  asked again under the same holder id; given up, it is
-//	                            released in the background
-//	the caller's ctx ends       Do stops renewal, cancels the work, waits, releases
-//	the process is killed       the lock is free after its TTL
+// # Errors
 //
-// # Three outcomes
-//
-// Every request to a coordinator or a storage is done, refused ([ErrHeld],
-// [ErrLost], [ErrStale]) or of unknown outcome. Contention, cancellation and
-// outage are different errors, and errors.Is finds each together with the
-// driver's own.
+// Use [errors.Is] to distinguish contention ([ErrHeld]), a lost lease ([ErrLost]), a rejected
+// write ([ErrStale]), an outage ([ErrUnavailable]) and cancellation. An error that originates in
+// a driver also wraps the driver's error.
 package piton

@@ -7,25 +7,40 @@ import (
 	"time"
 )
 
-// The outcomes that callers tell apart with errors.Is. The driver's own error,
-// where there is one, is in the same chain.
+// These errors are usually wrapped. Test for them with [errors.Is].
 var (
-	ErrHeld        = errors.New("piton: lock is held by another holder")
-	ErrLost        = errors.New("piton: lease is lost")
-	ErrStale       = errors.New("piton: fence is stale")
-	ErrNotSealed   = errors.New("piton: storage has not recorded this fence")
-	ErrUnknown     = errors.New("piton: outcome is unknown")
+	// ErrHeld means that another holder has the lock. See [HeldError].
+	ErrHeld = errors.New("piton: lock is held by another holder")
+
+	// ErrLost means that a lease ended before it was released. See [LostError].
+	ErrLost = errors.New("piton: lease is lost")
+
+	// ErrStale means that a guard rejected a superseded fence. See [StaleError].
+	ErrStale = errors.New("piton: fence is stale")
+
+	// ErrNotSealed means that a guard rejected a fence it was not sealed with. Usually the guard
+	// is missing from [WithGuards].
+	ErrNotSealed = errors.New("piton: storage has not recorded this fence")
+
+	// ErrUnknown means that an operation, such as a commit, may or may not have taken effect.
+	ErrUnknown = errors.New("piton: outcome is unknown")
+
+	// ErrUnavailable means that requests to the coordinator failed or timed out.
 	ErrUnavailable = errors.New("piton: coordinator is unavailable")
-	ErrReleased    = errors.New("piton: lease was released")
-	ErrClosed      = errors.New("piton: locker is closed")
+
+	// ErrReleased means that [Lease.Release] has been called.
+	ErrReleased = errors.New("piton: lease was released")
+
+	// ErrClosed means that [Locker.Close] has been called.
+	ErrClosed = errors.New("piton: locker is closed")
 )
 
-// HeldError says who has the lock. errors.Is finds [ErrHeld].
+// A HeldError describes the current holder of a lock. It wraps [ErrHeld].
 type HeldError struct {
 	Lock      string
-	Owner     string        // label of the holder, may be empty
-	Token     Token         // 0 where the coordinator does not tell
-	Remaining time.Duration // until that lease ends unless renewed; 0 where unknown
+	Owner     string        // the holder's label; may be empty
+	Token     Token         // 0 if unknown
+	Remaining time.Duration // time until the grant expires unless renewed; 0 if unknown
 }
 
 func (e *HeldError) Error() string {
@@ -42,30 +57,39 @@ func (e *HeldError) Error() string {
 	return s
 }
 
-// Unwrap makes errors.Is(err, ErrHeld) true.
+// Unwrap returns [ErrHeld].
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
-// Reason says why a lease was lost.
+// A Reason explains why a lease was lost.
 type Reason string
 
-// The reasons of a [LostError].
 const (
-	ReasonExpired  Reason = "expired"                      // the trusted time ran out
-	ReasonMissing  Reason = "no longer at the coordinator" // broken by an operator, forgotten by the coordinator, or its clock was set forward
-	ReasonTaken    Reason = "taken by another"             // the coordinator has granted the lock to another holder
-	ReasonRenewal  Reason = "renewal failed"               // two heartbeats in a row failed
-	ReasonReplaced Reason = "token replaced"               // the token was lifted by a repair before the lease was handed out
+	// ReasonExpired means that the lease deadline passed without a successful renewal.
+	ReasonExpired Reason = "expired"
+
+	// ReasonMissing means that the grant disappeared before the lease deadline: an operator broke
+	// the lock, the coordinator lost its data, or the coordinator's clock jumped forward.
+	ReasonMissing Reason = "no longer at the coordinator"
+
+	// ReasonTaken means that the coordinator has granted the lock to another holder.
+	ReasonTaken Reason = "taken by another"
+
+	// ReasonRenewal means that two consecutive heartbeats failed.
+	ReasonRenewal Reason = "renewal failed"
+
+	// ReasonReplaced means that the same holder has since been granted a higher token. Drivers
+	// report it for a token that predates a repair; see [EventRepaired].
+	ReasonReplaced Reason = "token replaced"
 )
 
-// LostError says which lease was lost and why. errors.Is finds [ErrLost] and,
-// where there is one, the driver's own error.
+// A LostError reports which lease was lost and why. It wraps [ErrLost].
 type LostError struct {
 	Lock   string
 	Token  Token
 	Holder string
 	Reason Reason
-	By     Token // with ReasonTaken: the token of the new holder, 0 where unknown
-	Err    error // the last error of the driver, may be nil
+	By     Token // the lock's current token, for ReasonTaken and ReasonReplaced; 0 if unknown
+	Err    error // the driver's last error, if any
 }
 
 func (e *LostError) Error() string {
@@ -79,7 +103,7 @@ func (e *LostError) Error() string {
 	return s
 }
 
-// Unwrap makes errors.Is find ErrLost and the driver's error.
+// Unwrap returns [ErrLost] and, if it is not nil, e.Err.
 func (e *LostError) Unwrap() []error {
 	if e.Err == nil {
 		return []error{ErrLost}
@@ -87,11 +111,17 @@ func (e *LostError) Unwrap() []error {
 	return []error{ErrLost, e.Err}
 }
 
-// StaleError is a storage's refusal: it has recorded a newer fence, or the same
-// token of another holder. errors.Is finds [ErrStale].
+// asLost returns the *LostError that err wraps, or nil.
+func asLost(err error) *LostError {
+	lost, _ := errors.AsType[*LostError](err)
+	return lost
+}
+
+// A StaleError reports that a guard rejected a fence because the high-water mark has a greater
+// token, or the same token and a different holder. It wraps [ErrStale].
 type StaleError struct {
-	Fence Fence // what was presented
-	Mark  Fence // what the storage has recorded
+	Fence Fence // the rejected fence
+	Mark  Fence // the high-water mark
 }
 
 func (e *StaleError) Error() string {
@@ -101,5 +131,5 @@ func (e *StaleError) Error() string {
 	return fmt.Sprintf("piton: fence of %q is stale: token %d, but the storage has recorded %d", e.Fence.Lock, e.Fence.Token, e.Mark.Token)
 }
 
-// Unwrap makes errors.Is(err, ErrStale) true.
+// Unwrap returns [ErrStale].
 func (e *StaleError) Unwrap() error { return ErrStale }

@@ -6,8 +6,7 @@ import (
 	"github.com/pitonlock/piton/internal/clock"
 )
 
-// WithBootClock replaces the machine's boot clock, which a synctest bubble does
-// not fake; nil: there is none.
+// WithBootClock replaces the boot clock, which synctest does not fake. A nil boot disables it.
 func WithBootClock(boot func() (time.Duration, bool)) Option {
 	return func(c *config) { c.clock = clock.NewWith(boot) }
 }

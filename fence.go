@@ -1,7 +1,6 @@
 package piton
 
 import (
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -10,49 +9,48 @@ import (
 	"unicode/utf8"
 )
 
-// MaxToken is the largest token that any coordinator may grant: 2^53 - 1, the
-// largest integer that Lua, JavaScript and JSON keep exactly.
+// MaxToken is the largest token a coordinator may grant. It is 2^53 - 1, so that Lua and
+// JavaScript, which store numbers as floats, represent every token exactly.
 const MaxToken Token = 1<<53 - 1
 
-// MaxLockBytes is the longest lock name in bytes of UTF-8.
+// MaxLockBytes is the maximum length of a lock name in bytes.
 const MaxLockBytes = 512
 
-// Token is a fencing token: a number above zero that only grows from one grant
-// of a lock to the next. It fits a signed 64-bit column and stays within 2^53.
-// Tokens of different locks are not comparable.
+// A Token is a fencing token, from 1 to [MaxToken]. Each new holder of a lock gets a greater
+// token, though not necessarily the next number. Tokens of different locks are not comparable.
 type Token int64
 
-// Fence is the proof that travels with a write: which lock, the token of the
-// grant, and the random id of the acquisition. A storage compares the pair
-// (Token, Holder); the number alone does not tell two holders apart after a
-// coordinator lost its memory.
+// A Fence identifies one acquisition of a lock and accompanies each write made under it.
+//
+// Holder is a random ID. Guards compare it as well as Token, because a coordinator that has lost
+// its data may issue the same token twice.
 type Fence struct {
 	Lock   string
 	Token  Token
 	Holder string
 }
 
-// String renders f as an RFC 8941 item: the token as an Integer with the
-// parameters lock and holder. A parameter is a String where its value is
-// printable ASCII and a Byte Sequence (base64 of the UTF-8) otherwise, so that
-// every lock name is safe in a header, an environment variable and a log line.
+// String encodes f as printable ASCII for use in an HTTP header, environment variable or log:
 //
 //	42;lock="invoices/7";holder="8d3f..."
+//
+// The syntax is that of an RFC 8941 item. A value that is not printable ASCII is written as a
+// byte sequence: base64 between colons.
 func (f Fence) String() string {
-	return strconv.FormatInt(int64(f.Token), 10) + ";lock=" + sfValue(f.Lock) + ";holder=" + sfValue(f.Holder)
+	return strconv.FormatInt(int64(f.Token), 10) + ";lock=" + formatParamValue(f.Lock) + ";holder=" + formatParamValue(f.Holder)
 }
 
-// ParseFence reads what [Fence.String] writes. It reports an error that names
-// the part that is missing or malformed, for a token outside 1..[MaxToken], and
-// for a lock name that [ValidateLock] refuses.
+// ParseFence parses the output of [Fence.String]. It returns an error if s is malformed, the
+// token is outside 1 to [MaxToken], or the lock name fails [ValidateLock].
 func ParseFence(s string) (Fence, error) {
 	fail := func(format string, args ...any) (Fence, error) {
-		return Fence{}, fmt.Errorf("piton: fence %q: %s; want TOKEN;lock=\"NAME\";holder=\"ID\"", clip(s), fmt.Sprintf(format, args...))
+		return Fence{}, fmt.Errorf("piton: fence %q: %s; want TOKEN;lock=\"NAME\";holder=\"ID\"", truncate(s), fmt.Sprintf(format, args...))
 	}
 	number, rest, _ := strings.Cut(strings.Trim(s, " "), ";")
 	token, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || len(number) > 15+1 {
-		return fail("the token %q is not an integer", clip(number))
+	const maxDigits = 16 // of MaxToken
+	if err != nil || len(number) > maxDigits {
+		return fail("the token %q is not an integer", truncate(number))
 	}
 	if token < 1 || Token(token) > MaxToken {
 		return fail("the token %d is outside 1..%d", token, MaxToken)
@@ -61,7 +59,7 @@ func ParseFence(s string) (Fence, error) {
 	seen := map[string]bool{}
 	for rest != "" {
 		var key, value string
-		key, value, rest, err = sfParam(rest)
+		key, value, rest, err = cutParam(rest)
 		if err != nil {
 			return fail("%v", err)
 		}
@@ -75,7 +73,7 @@ func ParseFence(s string) (Fence, error) {
 		case "holder":
 			f.Holder = value
 		default:
-			return fail("unknown parameter %q", clip(key))
+			return fail("unknown parameter %q", truncate(key))
 		}
 	}
 	if !seen["lock"] || f.Holder == "" {
@@ -87,9 +85,8 @@ func ParseFence(s string) (Fence, error) {
 	return f, nil
 }
 
-// ValidateLock reports whether name can be a lock: valid UTF-8 of 1 to
-// [MaxLockBytes] bytes without a NUL character. Every coordinator and guard
-// accepts and refuses the same names, before any request is sent.
+// ValidateLock returns an error unless name is a valid lock name: 1 to [MaxLockBytes] bytes of
+// UTF-8 with no NUL character. The same rule applies to every coordinator and guard.
 func ValidateLock(name string) error {
 	switch {
 	case name == "":
@@ -97,25 +94,14 @@ func ValidateLock(name string) error {
 	case len(name) > MaxLockBytes:
 		return fmt.Errorf("piton: the lock name has %d bytes; want 1 to %d", len(name), MaxLockBytes)
 	case !utf8.ValidString(name):
-		return fmt.Errorf("piton: the lock name %q is not valid UTF-8", clip(name))
+		return fmt.Errorf("piton: the lock name %q is not valid UTF-8", truncate(name))
 	case strings.ContainsRune(name, 0):
-		return fmt.Errorf("piton: the lock name %q contains a NUL character, which PostgreSQL cannot store", clip(name))
+		return fmt.Errorf("piton: the lock name %q contains a NUL character, which PostgreSQL cannot store", truncate(name))
 	}
 	return nil
 }
 
-// FenceFromContext returns the fence of the lease that ctx belongs to: the
-// context of a [Lease], the context that [Locker.Do] hands to the work, or any
-// context derived from them.
-func FenceFromContext(ctx context.Context) (Fence, bool) {
-	l, ok := leaseFromContext(ctx)
-	if !ok {
-		return Fence{}, false
-	}
-	return l.Fence(), true
-}
-
-func sfValue(s string) string {
+func formatParamValue(s string) string {
 	for i := range len(s) {
 		if s[i] < 0x20 || s[i] > 0x7e {
 			return ":" + base64.StdEncoding.EncodeToString([]byte(s)) + ":"
@@ -124,12 +110,12 @@ func sfValue(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
-// sfParam splits `key=value;rest` and decodes the value.
-func sfParam(s string) (key, value, rest string, err error) {
+// cutParam splits `key=value;rest` and decodes the value.
+func cutParam(s string) (key, value, rest string, err error) {
 	s = strings.TrimLeft(s, " ")
 	key, s, ok := strings.Cut(s, "=")
 	if !ok || s == "" {
-		return "", "", "", fmt.Errorf("parameter %q has no value", clip(key))
+		return "", "", "", fmt.Errorf("parameter %q has no value", truncate(key))
 	}
 	switch s[0] {
 	case ':':
@@ -151,7 +137,7 @@ func sfParam(s string) (key, value, rest string, err error) {
 		return key, value, "", nil
 	}
 	if s[0] != ';' || len(s) == 1 {
-		return "", "", "", fmt.Errorf("unexpected text %q after parameter %q", clip(s), key)
+		return "", "", "", fmt.Errorf("unexpected text %q after parameter %q", truncate(s), key)
 	}
 	return key, value, s[1:], nil
 }
@@ -178,10 +164,11 @@ func unquote(s string) (value, rest string, ok bool) {
 	return "", "", false
 }
 
-func clip(s string) string {
-	const most = 80
-	if len(s) <= most {
+// truncate shortens untrusted input for use in an error message.
+func truncate(s string) string {
+	const maxLen = 80
+	if len(s) <= maxLen {
 		return s
 	}
-	return s[:most] + "..."
+	return s[:maxLen] + "..."
 }

@@ -6,30 +6,23 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 )
 
-// Locker acquires locks from one coordinator and keeps their leases. It is safe
-// for concurrent use; a process needs one for each coordinator, however many
-// locks it takes. The coordinator and the guards belong to the caller, who
-// closes them after the Locker.
+// A Locker acquires locks from a coordinator and renews their leases. It is safe for concurrent
+// use and can hold any number of locks, so a process normally needs only one.
 type Locker struct {
 	config
-	coord Coordinator
-	beats *heartbeats
-	queue queue
+	coord     Coordinator
+	scheduler *scheduler
+	queue     localQueue
+	tasks     taskGroup
 
-	closing context.Context // ends when Close begins
-	close   context.CancelCauseFunc
-
-	mu     sync.Mutex
-	busy   int           // acquisitions, works, leases and clean-ups that Close waits for
-	closed bool          // no new ones
-	idle   chan struct{} // closed when closed and nothing is busy
+	closing    context.Context // canceled with ErrClosed when Close is called
+	beginClose context.CancelCauseFunc
 }
 
-// New returns a Locker on c. It sends nothing. An error names the option that
-// cannot be and what it should be.
+// New returns a Locker that uses c. It does not contact the coordinator, and returns an error only
+// if c is nil or an option is invalid.
 func New(c Coordinator, opts ...Option) (*Locker, error) {
 	if c == nil {
 		return nil, errors.New("piton: nil coordinator")
@@ -38,62 +31,66 @@ func New(c Coordinator, opts ...Option) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Locker{config: config, coord: c, idle: make(chan struct{})}
-	l.closing, l.close = context.WithCancelCause(context.Background())
-	l.beats = &heartbeats{config: &l.config, clock: config.clock, coord: c}
-	l.beats.batch, _ = c.(BatchRenewer)
+	l := &Locker{config: config, coord: c, tasks: taskGroup{drained: make(chan struct{})}}
+	l.closing, l.beginClose = context.WithCancelCause(context.Background())
+	l.scheduler = &scheduler{config: &l.config, clock: config.clock, coord: c}
+	l.scheduler.batch, _ = c.(BatchRenewer)
 	return l, nil
 }
 
-// Acquire waits for lock and returns its lease when every guard is sealed. Those
-// who wait in one process are served first come, first served.
+// Acquire waits for the named lock, seals the guards and returns a lease. The caller must call
+// [Lease.Release]; [Locker.Do] does so automatically. Callers that share a Locker are served in
+// arrival order. Locks are not reentrant.
 //
-// ctx bounds the waiting only; cancelling it afterwards does not end the lease.
-// When it ends first, Acquire returns within 50 ms with an error that wraps
-// context.Cause(ctx), and what may have been granted meanwhile is given back in
-// the background; if the coordinator had not answered by then, errors.Is finds
-// [ErrUnavailable], too. Other errors: [ErrUnavailable] with the driver's error
-// when the coordinator does not answer, after three tries or, if it had answered
-// before, for a whole TTL; [ErrStale] or the guard's own error when a storage cannot
-// be sealed; [ErrClosed]; and a lock name that [ValidateLock] refuses.
+// The context applies only to the acquisition: canceling it later does not end the lease. If ctx
+// is done first, Acquire returns promptly with an error that wraps [context.Cause], and also
+// [ErrUnavailable] if the coordinator appears to be down. A grant that arrives too late is
+// released in the background.
+//
+// Acquire also fails with:
+//   - [ErrUnavailable] after up to three failed requests or, once the coordinator has responded
+//     during this call, after requests have failed for one TTL;
+//   - [ErrStale] or the guard's error if a guard cannot be sealed;
+//   - [ErrClosed] if the Locker is closed;
+//   - the error from [ValidateLock] if the name is invalid.
 func (l *Locker) Acquire(ctx context.Context, lock string) (*Lease, error) {
 	return l.acquire(ctx, lock, true)
 }
 
-// TryAcquire is [Locker.Acquire] without waiting: when another holder has the
-// lock it returns a *[HeldError] at once.
+// TryAcquire is like [Locker.Acquire] but returns a [*HeldError] instead of waiting if the lock
+// is held. It retries a failed request once.
 func (l *Locker) TryAcquire(ctx context.Context, lock string) (*Lease, error) {
 	return l.acquire(ctx, lock, false)
 }
 
-// Do acquires lock, runs work and gives the lock back when work has returned.
+// Do acquires the named lock as [Locker.Acquire] does, calls work, and releases the lock when
+// work returns or panics, even if ctx is done by then.
 //
-// The context of work ends when the lease is lost, when ctx ends or is
-// cancelled, or when the Locker is closed; context.Cause says which. In the last
-// two cases renewal stops at once, and what is left of the lease, two thirds of the TTL
-// or more, is the time for rolling back. The lock is released by a request of
-// its own, even if ctx has ended. A panic of work releases, too, and goes on.
+// The context passed to work is canceled when the lease is lost, ctx is done or the Locker is
+// closed; [context.Cause] reports which. In the last two cases renewal stops, and work has the
+// rest of the lease, normally about two thirds of the TTL or more, to roll back.
 //
-// The error joins that of work, a *[LostError] if the lease was lost before work
-// returned (then others may have worked at the same time, and only what a guard
-// admitted counts), and that of a release that failed.
+// Do returns work's error, joined with a [*LostError] if the lease was lost before work returned
+// and with the error of a failed release. After a loss, another holder may have run concurrently,
+// and only writes made through a guard were protected.
 func (l *Locker) Do(ctx context.Context, lock string, work func(ctx context.Context, lease *Lease) error) (err error) {
 	if work == nil {
 		return errors.New("piton: nil work function")
 	}
-	if !l.enter(false) {
+	if !l.tasks.start() {
 		return ErrClosed
 	}
-	defer l.leave()
+	defer l.tasks.done()
 	lease, err := l.Acquire(ctx, lock)
 	if err != nil {
 		return err
 	}
-	workCtx, end := context.WithCancelCause(lease.Context())
-	defer end(nil)
+	workCtx, cancelWork := context.WithCancelCause(lease.Context())
+	defer cancelWork(nil)
 	stop := context.AfterFunc(ctx, func() {
-		l.beats.stop(lease)
-		end(context.Cause(ctx))
+		// Without renewal, work that hangs during shutdown cannot hold the lock forever.
+		l.scheduler.stop(lease)
+		cancelWork(context.Cause(ctx))
 	})
 	defer stop()
 	if deadline, ok := ctx.Deadline(); ok {
@@ -103,20 +100,21 @@ func (l *Locker) Do(ctx context.Context, lock string, work func(ctx context.Cont
 	}
 	defer func() {
 		lost := lease.Err()
-		released := lease.Release(context.WithoutCancel(ctx))
+		releaseErr := lease.Release(context.WithoutCancel(ctx))
+		// The work, the lease and the release may all report the same loss. Return it once.
 		if asLost(lost) == nil || errors.Is(err, lost) {
 			lost = nil
 		}
-		if errors.Is(released, ErrLost) && (lost != nil || errors.Is(err, ErrLost)) {
-			released = nil
+		if errors.Is(releaseErr, ErrLost) && (lost != nil || errors.Is(err, ErrLost)) {
+			releaseErr = nil
 		}
-		err = join(err, lost, released)
+		err = joinErrors(err, lost, releaseErr)
 	}()
 	return work(workCtx, lease)
 }
 
-// join is errors.Join that leaves a single error as it is.
-func join(errs ...error) error {
+// joinErrors is like errors.Join but does not wrap a single error.
+func joinErrors(errs ...error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(errs) == 1 {
 		return errs[0]
@@ -124,99 +122,47 @@ func join(errs ...error) error {
 	return errors.Join(errs...)
 }
 
-// Close stops accepting, makes Acquire calls that wait return [ErrClosed], stops
-// all renewal and ends the context of every lease with [ErrClosed]. Then it
-// waits until the works have returned and the leases are released, by Do or by
-// whoever holds them; a lease that nobody releases ends with its TTL. Nothing is
-// given back while its work may still run.
+// Close shuts down the Locker. Pending and future acquisitions fail with [ErrClosed], renewal
+// stops, and the context of every lease is canceled with ErrClosed. Close then waits until every
+// call to [Locker.Do] has returned and every lease has been released or has expired. It does not
+// release leases itself, because their work may still be running.
 //
-// It also waits while a request without an answer, which may have been granted, is being
-// given back: with a coordinator that does not answer for six seconds or a TTL, whichever is
-// less. Nobody can know when such a request is carried out, so that a shorter wait may leave
-// the lock taken for a TTL; ctx is there to choose it.
+// Close also waits for the cleanup of requests that got no response, which can take several
+// seconds during an outage. Exiting sooner may leave a lock held for one TTL.
 //
-// When ctx ends first, the error wraps its cause and names the locks that are
-// still in use; a further call waits again.
+// If ctx is done first, the error wraps [context.Cause] and lists the locks still in use. Calling
+// Close again resumes the wait. Close does not close the coordinator or the guards.
 func (l *Locker) Close(ctx context.Context) error {
-	l.mu.Lock()
-	first := !l.closed
-	l.closed = true
-	if first && l.busy == 0 {
-		close(l.idle)
-	}
-	l.mu.Unlock()
-	if first {
-		l.close(ErrClosed)
-		l.beats.stopAll(ErrClosed)
+	if first := l.tasks.close(); first {
+		l.beginClose(ErrClosed)
+		l.scheduler.stopAll(ErrClosed)
 	}
 	select {
-	case <-l.idle:
+	case <-l.tasks.drained: // succeed even if ctx is already done
 		return nil
 	default:
 	}
 	select {
-	case <-l.idle:
+	case <-l.tasks.drained:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("piton: close: still in use: %s: %w", l.inUse(), context.Cause(ctx))
+		return fmt.Errorf("piton: close: still in use: %s: %w", l.describeInUse(), context.Cause(ctx))
 	}
 }
 
-func (l *Locker) inUse() string {
-	names := l.beats.names()
+func (l *Locker) describeInUse() string {
+	names := l.scheduler.lockNames()
 	if len(names) == 0 {
 		return "a running work function or a pending request"
 	}
-	const most = 5
+	const maxNames = 5
 	more := ""
-	if len(names) > most {
-		more = fmt.Sprintf(" and %d more", len(names)-most)
-		names = names[:most]
+	if len(names) > maxNames {
+		more = fmt.Sprintf(" and %d more", len(names)-maxNames)
+		names = names[:maxNames]
 	}
 	for i, name := range names {
 		names[i] = fmt.Sprintf("%q", name)
 	}
 	return strings.Join(names, ", ") + more
-}
-
-// enter counts something that Close waits for; leave ends it. What an entered caller
-// starts is counted also while the Locker closes.
-func (l *Locker) enter(entered bool) (ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed && (!entered || l.busy == 0) {
-		return false
-	}
-	l.busy++
-	return true
-}
-
-func (l *Locker) leave() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.busy--
-	if l.closed && l.busy == 0 {
-		close(l.idle)
-	}
-}
-
-// untilClosed returns ctx that ends when the Locker closes, too.
-func (l *Locker) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(l.closing, func() { cancel(ErrClosed) })
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}
-}
-
-// background runs f beside its caller; Close waits for it.
-func (l *Locker) background(f func()) {
-	counted := l.enter(true)
-	go func() {
-		if counted {
-			defer l.leave()
-		}
-		f()
-	}()
 }

@@ -6,29 +6,50 @@ import (
 	"time"
 )
 
-// EventKind says what happened.
+// An EventKind identifies the type of an [Event].
 type EventKind string
 
-// The kinds of an [Event].
 const (
-	EventWaiting       EventKind = "waiting"        // another holder has the lock; once per Acquire; Err is the *HeldError
-	EventAcquired      EventKind = "acquired"       // the lease was handed out; Took is the whole acquisition
-	EventRenewed       EventKind = "renewed"        // Took is from sending to the answer
-	EventRenewalFailed EventKind = "renewal failed" // one try failed, Err says how; the lease goes on
-	EventRepaired      EventKind = "repaired"       // the coordinator had lost its counter: Token is the new one, Err the *StaleError
-	EventLost          EventKind = "lost"           // the lease's context has been cancelled; Err is the *LostError
-	EventReleased      EventKind = "released"
-	EventReleaseFailed EventKind = "release failed" // the grant ends by itself within its TTL; Err says why
+	// EventWaiting occurs the first time an Acquire call finds the lock held. Err is a
+	// [*HeldError].
+	EventWaiting EventKind = "waiting"
+
+	// EventAcquired occurs just before a lease is returned. Took includes waiting and sealing.
+	EventAcquired EventKind = "acquired"
+
+	// EventRenewed follows a successful renewal. Took is the round-trip time.
+	EventRenewed EventKind = "renewed"
+
+	// EventRenewalFailed follows a failed renewal that did not end the lease.
+	EventRenewalFailed EventKind = "renewal failed"
+
+	// EventRepaired occurs when a guard rejected a newly granted token and the Locker obtained a
+	// higher one. It usually means that the coordinator lost its data. Token is the new token and
+	// Err is the [*StaleError].
+	EventRepaired EventKind = "repaired"
+
+	// EventLost occurs after a lost lease's context has been canceled. Err is a [*LostError].
+	EventLost EventKind = "lost"
+
+	// EventReleased follows a release. Err is a [*LostError] if the coordinator reported a loss.
+	EventReleased EventKind = "released"
+
+	// EventReleaseFailed follows a failed release. The lock expires within one TTL.
+	EventReleaseFailed EventKind = "release failed"
 )
 
-// Event tells an observer what happened to a lease; see [WithObserver].
+// An Event describes a change in the state of a lease. See [WithObserver].
 type Event struct {
 	Kind   EventKind
 	Lock   string
-	Token  Token  // 0 while waiting
-	Holder string // the id of the acquisition
+	Token  Token  // 0 if none has been granted
+	Holder string // random ID of the acquisition
 	Took   time.Duration
 	Err    error
+}
+
+func newEvent(kind EventKind, f Fence, took time.Duration, err error) Event {
+	return Event{Kind: kind, Lock: f.Lock, Token: f.Token, Holder: f.Holder, Took: took, Err: err}
 }
 
 func (c *config) emit(e Event) {

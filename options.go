@@ -10,23 +10,20 @@ import (
 )
 
 const (
-	// defaultTTL is what Kubernetes' leader election, ShedLock and Redisson use, too.
 	defaultTTL = 30 * time.Second
-	// minTTL leaves room for two heartbeats beside the margin and the jitter of a
-	// busy machine's scheduler.
+	// minTTL leaves room for two heartbeats, the drift margin and some scheduling delay.
 	minTTL = 20 * time.Millisecond
-	// maxTTL is what every coordinator can grant; Consul's sessions end at a day
-	// (https://developer.hashicorp.com/consul/api-docs/session#ttl). A TTL is how
-	// long others wait after a crash, not how long the work may take.
+	// maxTTL is the longest TTL that every coordinator supports. Consul sets the limit:
+	// https://developer.hashicorp.com/consul/api-docs/session#ttl
 	maxTTL = 24 * time.Hour
 )
 
-// Option configures a [Locker]. Options are checked by [New].
+// An Option configures a [Locker]. [New] validates the options.
 type Option func(*config)
 
 type config struct {
 	ttl       time.Duration
-	heartbeat time.Duration // 0: a third of the granted TTL
+	heartbeat time.Duration // 0 means a third of the granted TTL
 	guards    []Guard
 	owner     string
 	logger    *slog.Logger
@@ -34,33 +31,32 @@ type config struct {
 	clock     *clock.Clock
 }
 
-// WithTTL sets how long a grant lasts without renewal, 20 ms to 24 h; the
-// default is 30 s. It is also how long others wait after a holder crashed. The
-// coordinator may grant less; the lease then lives by what was granted.
+// WithTTL sets how long a lock lasts without renewal, from 20 ms to 24 h. The default is 30 s.
+//
+// The TTL determines how long waiters are blocked after a holder crashes. It does not limit how
+// long the work may take. If the coordinator grants a different TTL, the lease uses that one.
 func WithTTL(d time.Duration) Option { return func(c *config) { c.ttl = d } }
 
-// WithHeartbeat sets the time between renewals; the default is a third of the
-// TTL. More than half of the TTL is refused by [New]: one failed renewal would
-// leave no time for a second.
+// WithHeartbeat sets the interval between renewals. The default is a third of the TTL. The maximum
+// is half of the TTL, which leaves time to retry a failed renewal.
 func WithHeartbeat(d time.Duration) Option { return func(c *config) { c.heartbeat = d } }
 
-// WithGuards attaches storages. Each acquisition seals them in this order before
-// the lease is handed out, so that no earlier holder can write there any more.
+// WithGuards adds guards that every acquisition seals, in order, before it returns a lease.
+// Once sealed, they reject writes from earlier holders.
 func WithGuards(g ...Guard) Option {
 	return func(c *config) { c.guards = append(c.guards, g...) }
 }
 
-// WithOwner sets a label for people, such as a host name with a process id. It
-// is shown to those who wait for the lock and never compared.
+// WithOwner sets a label, such as a host name and process ID, that tells waiters and operators who
+// holds a lock. It need not be unique and does not affect locking.
 func WithOwner(label string) Option { return func(c *config) { c.owner = label } }
 
-// WithLogger makes the Locker log: what goes wrong at Warn, the rest at Debug.
-// It is silent by default.
+// WithLogger logs each [Event] to l: failures, losses and repairs at Warn level, and the rest at
+// Debug. By default nothing is logged.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.logger = l } }
 
-// WithObserver calls observe for each [Event], from several goroutines. No lock
-// is held meanwhile, and a lease that ended has been cancelled before. It should
-// return quickly: the goroutine that it holds up may have renewals to send.
+// WithObserver calls observe for each [Event]. The function must be safe for concurrent use and
+// should return quickly, because it can delay renewals. It runs with no internal mutex held.
 func WithObserver(observe func(Event)) Option { return func(c *config) { c.observer = observe } }
 
 func newConfig(opts []Option) (config, error) {
@@ -89,14 +85,13 @@ func newConfig(opts []Option) (config, error) {
 	return c, nil
 }
 
-// margin is what is taken off a granted TTL for clocks that run at different
-// rates and for the way from "the timer fires" to "the work has stopped": 1 %
-// and 2 ms, the drift bound of the Redlock specification
-// (https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/).
-func margin(ttl time.Duration) time.Duration { return ttl/100 + 2*time.Millisecond }
+// driftMargin returns how much to subtract from a TTL to allow for clock drift and timer latency.
+// The formula is Redlock's:
+// https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/
+func driftMargin(ttl time.Duration) time.Duration { return ttl/100 + 2*time.Millisecond }
 
-// interval is the time between heartbeats of a grant.
-func (c *config) interval(granted time.Duration) time.Duration {
+// heartbeatInterval returns the time between renewals for the TTL that was actually granted.
+func (c *config) heartbeatInterval(granted time.Duration) time.Duration {
 	if c.heartbeat > 0 && c.heartbeat <= granted/2 {
 		return c.heartbeat
 	}

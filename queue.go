@@ -6,66 +6,66 @@ import (
 	"sync"
 )
 
-// queue lets the waiters of this Locker on one lock in one after the other,
-// first come, first served, so that a process asks the coordinator once, however
-// many of its goroutines wait.
-type queue struct {
-	mu    sync.Mutex
-	turns map[string][]*turn // the first of each has its turn
+// A localQueue orders the goroutines of one Locker that wait for the same lock. Only the one at
+// the front contacts the coordinator, so its load does not grow with their number.
+type localQueue struct {
+	mu      sync.Mutex
+	waiters map[string][]*ticket // by lock name, in arrival order
 }
 
-type turn struct {
-	lock string
-	mine chan struct{} // closed when it is this waiter's turn
-	poke chan struct{} // a lease of this Locker on the lock has ended: look at once
+// A ticket is a waiter's position in a localQueue.
+type ticket struct {
+	lock    string
+	atFront chan struct{} // closed when the ticket reaches the front
+	wake    chan struct{} // receives when one of this Locker's leases on the lock ends
 }
 
-// join waits until all who joined before have left. The caller leaves when it is
-// done. nil says that ctx or stop ended first; there is nothing to leave then.
-func (q *queue) join(ctx context.Context, stop <-chan struct{}, lock string) *turn {
-	t := &turn{lock: lock, mine: make(chan struct{}), poke: make(chan struct{}, 1)}
+// join blocks until the caller is at the front and returns a ticket to pass to leave. It returns
+// nil if ctx is done or closing is closed first.
+func (q *localQueue) join(ctx context.Context, closing <-chan struct{}, lock string) *ticket {
+	t := &ticket{lock: lock, atFront: make(chan struct{}), wake: make(chan struct{}, 1)}
 	q.mu.Lock()
-	if q.turns == nil {
-		q.turns = map[string][]*turn{}
+	if q.waiters == nil {
+		q.waiters = map[string][]*ticket{}
 	}
-	q.turns[lock] = append(q.turns[lock], t)
-	if q.turns[lock][0] == t {
-		close(t.mine)
+	q.waiters[lock] = append(q.waiters[lock], t)
+	if q.waiters[lock][0] == t {
+		close(t.atFront)
 	}
 	q.mu.Unlock()
 	select {
-	case <-t.mine:
+	case <-t.atFront:
 		return t
 	case <-ctx.Done():
-	case <-stop:
+	case <-closing:
 	}
 	q.leave(t)
 	return nil
 }
 
-func (q *queue) leave(t *turn) {
+func (q *localQueue) leave(t *ticket) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	waiting := q.turns[t.lock]
-	at := slices.Index(waiting, t)
-	waiting = slices.Delete(waiting, at, at+1)
-	if len(waiting) == 0 {
-		delete(q.turns, t.lock)
+	waiters := q.waiters[t.lock]
+	i := slices.Index(waiters, t)
+	waiters = slices.Delete(waiters, i, i+1)
+	if len(waiters) == 0 {
+		delete(q.waiters, t.lock)
 		return
 	}
-	q.turns[t.lock] = waiting
-	if at == 0 {
-		close(waiting[0].mine)
+	q.waiters[t.lock] = waiters
+	if i == 0 {
+		close(waiters[0].atFront)
 	}
 }
 
-// poke tells the first waiter that the lock may be free.
-func (q *queue) poke(lock string) {
+// notify tells the first waiter that the lock may be free.
+func (q *localQueue) notify(lock string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if waiting := q.turns[lock]; len(waiting) > 0 {
+	if waiters := q.waiters[lock]; len(waiters) > 0 {
 		select {
-		case waiting[0].poke <- struct{}{}:
+		case waiters[0].wake <- struct{}{}:
 		default:
 		}
 	}

@@ -1,5 +1,8 @@
 package piton
 
+// This file sends the scheduler's renewals from a bounded pool of goroutines. Except for
+// runSender and renew, its functions require scheduler.mu to be held.
+
 import (
 	"context"
 	"fmt"
@@ -7,184 +10,181 @@ import (
 )
 
 const (
-	mostSenders = 64 // renewal calls at a time
-	// A BatchRenewer that answers gets few calls at a time, and short ones, so that others
-	// whom the server serves do not wait for it.
-	fewSenders  = 2
-	mostInBatch = 100 // grants in one call of a BatchRenewer
-	slowCall    = 250 * time.Millisecond
-	slowBatch   = 25 * time.Millisecond // then more at a time
+	maxSenders = 64
+
+	// A healthy BatchRenewer gets a few small batches at a time, so that renewals do not delay
+	// the server's other clients.
+	maxBatchSenders = 2
+	maxBatchSize    = 100
+
+	// A call that takes this long is detached if other renewals are waiting.
+	slowCallThreshold  = 250 * time.Millisecond
+	slowBatchThreshold = 25 * time.Millisecond
 )
 
-// renewal is one try to renew one lease.
+// A renewal is one attempt to renew one lease.
 type renewal struct {
-	lease *Lease
-	grant Grant
-	bound time.Duration // when it is given up
-	sent  time.Duration
-	call  *renewalCall // nil while it waits for a sender
-	over  bool         // nobody waits for it any more
+	lease    *Lease
+	grant    Grant
+	deadline time.Duration // when the attempt times out
+	sent     time.Duration
+	call     *renewalCall // nil until a sender picks it up
+	done     bool         // completed or abandoned
 }
 
-// renewalCall is one call of the driver. It occupies one of the senders until it
-// returns, is abandoned, or has proved slow: calls that hang, on one shard of many
-// for example, must not hold up those of other leases.
+// A renewalCall is one call to Renew or RenewBatch.
 type renewalCall struct {
 	renewals []*renewal
-	slow     time.Duration // when it will have proved slow
-	freed    bool          // it no longer occupies a sender
+	slowAt   time.Duration // when the call becomes slow
+	detached bool
 	returned bool
 }
 
-// try makes the lease's next renewal due. It is given up when the next heartbeat
-// begins or the lease ends.
-func (h *heartbeats) try(l *Lease, now time.Duration) {
-	b := &l.beat
-	bound := min(max(b.due, now)+b.interval, time.Duration(l.end.Load()))
-	if b.due+b.interval > now {
-		bound = min(bound, b.due+b.interval)
+// abandonRenewal stops waiting for the lease's current attempt, if any, without counting it as
+// a failure. A call is detached once all of its renewals are abandoned.
+func (s *scheduler) abandonRenewal(l *Lease) {
+	r := l.heartbeat.inFlight
+	if r == nil {
+		return
 	}
-	b.running = &renewal{lease: l, grant: *l.grant.Load(), bound: bound, sent: now}
-	h.waiting = append(h.waiting, b.running)
-	h.schedule(l)
-}
-
-// abandon gives a try up. A driver that ignores its context must not occupy a
-// sender for longer.
-func (h *heartbeats) abandon(r *renewal) {
-	r.over = true
+	l.heartbeat.inFlight = nil
+	r.done = true
 	if r.call == nil {
 		return
 	}
 	for _, other := range r.call.renewals {
-		if !other.over {
+		if !other.done {
 			return
 		}
 	}
-	h.free(r.call)
+	s.detach(r.call)
 }
 
-func (h *heartbeats) free(call *renewalCall) {
-	if !call.freed {
-		call.freed = true
-		h.senders--
-		h.stuck++
-		h.send()
+// detach stops counting a call toward the sender limit. Calls that hang, for example on one
+// shard of a cluster, then cannot starve other leases.
+func (s *scheduler) detach(call *renewalCall) {
+	if !call.detached {
+		call.detached = true
+		s.senders--
+		s.detached++
+		s.startSenders()
 	}
 }
 
-// freeSlow frees the senders of calls that have proved slow, while others wait.
-func (h *heartbeats) freeSlow(now time.Duration) {
-	for len(h.calls) > 0 {
-		call := h.calls[0]
-		if !call.freed && !call.returned {
-			if len(h.waiting) == 0 || call.slow > now {
+// detachSlowCalls detaches slow calls if renewals are waiting, and prunes s.calls.
+func (s *scheduler) detachSlowCalls(now time.Duration) {
+	for len(s.calls) > 0 {
+		call := s.calls[0]
+		if !call.detached && !call.returned {
+			if len(s.unsent) == 0 || call.slowAt > now {
 				return
 			}
-			h.free(call)
+			s.detach(call)
 		}
-		h.calls[0] = nil
-		h.calls = h.calls[1:]
+		s.calls[0] = nil
+		s.calls = s.calls[1:]
 	}
-	h.calls = nil
+	s.calls = nil
 }
 
-// send starts as many senders as there is work for.
-func (h *heartbeats) send() {
-	most := mostSenders
-	if h.batch != nil && h.stuck == 0 {
-		most = fewSenders
+// startSenders starts enough goroutines for the unsent renewals, up to the limit.
+func (s *scheduler) startSenders() {
+	limit := maxSenders
+	if s.batch != nil && s.detached == 0 {
+		limit = maxBatchSenders
 	}
-	for needed := len(h.waiting); needed > 0 && h.senders < most; needed -= h.atOnce() {
-		h.senders++
-		go h.sender()
+	for needed := len(s.unsent); needed > 0 && s.senders < limit; needed -= s.batchSize() {
+		s.senders++
+		go s.runSender()
 	}
 }
 
-func (h *heartbeats) atOnce() int {
-	if h.batch == nil {
+func (s *scheduler) batchSize() int {
+	if s.batch == nil {
 		return 1
 	}
-	return mostInBatch
+	return maxBatchSize
 }
 
-// sender makes calls until there is no work for it.
-func (h *heartbeats) sender() {
+// runSender sends renewals until none are left or its call is detached.
+func (s *scheduler) runSender() {
 	for {
-		h.mu.Lock()
-		call, bound := h.take()
+		s.mu.Lock()
+		call, timeout := s.nextCall()
 		if call == nil {
-			h.senders--
-			h.unlock()
+			s.senders--
+			s.unlock()
 			return
 		}
-		h.unlock()
+		s.unlock()
 
-		results := h.renew(call, bound)
+		results := s.renew(call, timeout)
 
-		h.mu.Lock()
+		s.mu.Lock()
 		for i, r := range call.renewals {
-			if r.over && results[i].Err != nil && asLost(results[i].Err) == nil {
-				continue
+			if r.done && results[i].Err != nil && asLost(results[i].Err) == nil {
+				continue // a late failure; any timeout has already been counted
 			}
-			r.over = true
-			h.answered(r, results[i].Grant, results[i].Err)
+			r.done = true
+			s.handleResponse(r, results[i].Grant, results[i].Err)
 		}
 		call.returned = true
-		freed := call.freed
-		if freed {
-			h.stuck--
+		detached := call.detached
+		if detached {
+			s.detached--
 		}
-		h.freeSlow(h.clock.Now())
-		h.unlock()
-		if freed {
+		s.detachSlowCalls(s.clock.Now())
+		s.unlock()
+		if detached {
 			return
 		}
 	}
 }
 
-// take picks the renewals of the next call and how long it may last.
-func (h *heartbeats) take() (*renewalCall, time.Duration) {
+// nextCall dequeues the renewals for one call and returns it with its timeout, or nil if there
+// are none.
+func (s *scheduler) nextCall() (*renewalCall, time.Duration) {
 	call := &renewalCall{}
-	now := h.clock.Now()
-	var bound time.Duration
-	for len(h.waiting) > 0 && len(call.renewals) < h.atOnce() {
-		r := h.waiting[0]
-		h.waiting[0] = nil
-		h.waiting = h.waiting[1:]
-		if r.over {
+	now := s.clock.Now()
+	var timeout time.Duration
+	for len(s.unsent) > 0 && len(call.renewals) < s.batchSize() {
+		r := s.unsent[0]
+		s.unsent[0] = nil
+		s.unsent = s.unsent[1:]
+		if r.done {
 			continue
 		}
 		r.call, r.sent = call, now
 		call.renewals = append(call.renewals, r)
-		bound = max(bound, r.bound-now)
+		timeout = max(timeout, r.deadline-now)
 	}
-	if len(h.waiting) == 0 {
-		h.waiting = nil
+	if len(s.unsent) == 0 {
+		s.unsent = nil
 	}
 	if len(call.renewals) == 0 {
 		return nil, 0
 	}
-	call.slow = now + slowCall
-	if h.batch != nil {
-		call.slow = now + slowBatch
+	call.slowAt = now + slowCallThreshold
+	if s.batch != nil {
+		call.slowAt = now + slowBatchThreshold
 	}
-	h.calls = append(h.calls, call)
-	return call, bound
+	s.calls = append(s.calls, call)
+	return call, timeout
 }
 
-func (h *heartbeats) renew(call *renewalCall, bound time.Duration) []RenewResult {
-	ctx, cancel := context.WithTimeout(context.Background(), bound)
+// renew calls the driver and returns one result per renewal.
+func (s *scheduler) renew(call *renewalCall, timeout time.Duration) []RenewResult {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	if h.batch == nil {
-		g, err := h.coord.Renew(ctx, call.renewals[0].grant)
+	if s.batch == nil {
+		g, err := s.coord.Renew(ctx, call.renewals[0].grant)
 		return []RenewResult{{Grant: g, Err: err}}
 	}
 	grants := make([]Grant, len(call.renewals))
 	for i, r := range call.renewals {
 		grants[i] = r.grant
 	}
-	results := h.batch.RenewBatch(ctx, grants)
+	results := s.batch.RenewBatch(ctx, grants)
 	if len(results) != len(grants) {
 		err := fmt.Errorf("piton: the coordinator returned %d results for %d renewals", len(results), len(grants))
 		results = make([]RenewResult, len(grants))

@@ -4,97 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 const (
-	// mostRepairs bounds the repairs of one acquisition. One is enough unless the
-	// coordinator loses its memory again meanwhile.
-	mostRepairs = 3
-	// floorRoom is how many tokens must be left above a mark for a repair: a mark
-	// beyond it was not written by Piton, and following it would use the tokens up.
-	floorRoom = 1 << 32
+	// maxRepairs limits token repairs per acquisition. More than one is needed only if guards
+	// have different high-water marks or the coordinator loses its data again.
+	maxRepairs = 3
+	// tokenHeadroom is how far below MaxToken a high-water mark must be for a repair. A higher
+	// mark was not written by Piton, and following it could exhaust the tokens.
+	tokenHeadroom = 1 << 32
 )
 
-// seal raises the mark of every guard to the lease's fence, in order. A guard that
-// knows a newer fence shows that the coordinator lost its counter: the holder, who
-// still holds, then asks for a token above that mark and seals all guards anew.
-func (a *acquisition) seal(ctx context.Context, lease *Lease) error {
-	if len(a.guards) == 0 {
-		return lease.Err()
-	}
-	sealCtx, cancel := context.WithCancelCause(lease.Context())
-	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
-	for repairs := 0; ; repairs++ {
-		err := a.sealAll(sealCtx, lease)
-		var stale *StaleError
-		switch {
-		case lease.Err() != nil:
-			return lease.Err()
-		case a.over(ctx) != nil:
-			return a.ended(ctx)
-		case err == nil:
-			return nil
-		case !errors.As(err, &stale):
-			return fmt.Errorf("piton: sealing the storage for lock %q: %w", a.lock, err)
-		case repairs == mostRepairs:
-			return fmt.Errorf("piton: lock %q: token still stale after %d repairs: %w", a.lock, repairs, err)
-		}
-		if err := a.repair(ctx, lease, stale); err != nil {
-			return err
-		}
-	}
-}
-
-func (a *acquisition) sealAll(ctx context.Context, lease *Lease) error {
-	return sealEach(ctx, a.closing.Done(), lease.Fence(), a.guards)
-}
-
-// sealEach seals the guards in order. Its error names the first one that did not seal.
-func sealEach(ctx context.Context, closing <-chan struct{}, f Fence, guards []Guard) error {
-	for i, g := range guards {
-		_, _, err := call(ctx, closing, func(ctx context.Context) (struct{}, error) { return struct{}{}, g.Seal(ctx, f) })
-		switch {
-		case err == nil:
-		case len(guards) == 1:
-			return err
-		default:
-			return fmt.Errorf("guard %d of %d (%s): %w", i+1, len(guards), nameOf(g), err)
-		}
-	}
-	return nil
-}
-
-// nameOf is what a guard says of itself, else its type.
-func nameOf(g Guard) string {
-	if named, ok := g.(fmt.Stringer); ok {
-		return named.String()
-	}
-	return fmt.Sprintf("%T", g)
-}
-
-// Seal seals more storages for a lease that was handed out already, in order: those
-// that the work turns out to need. Read from them only after Seal has returned nil; a
-// repeated call is harmless. [WithGuards] is for those that are known before.
+// Seal seals additional guards with the lease's fence, in order. Use it for storage that is not
+// known until the work is running, and read from that storage only after Seal returns nil.
+// Sealing a guard again is harmless.
 //
-// The fence of a lease stays as it is, so that nothing can be repaired here: a storage
-// that knows a newer fence is a *[StaleError], and an acquisition with that guard among
-// its [WithGuards] lifts the token above it. Seal ends with ctx and with the lease, whose
-// end is then its error. Of several storages those before the one that the error names are
-// sealed, which does no harm.
+// Seal stops at the first failure. If a guard has a newer fence, the error wraps a [*StaleError].
+// Seal cannot repair the token, because a lease's fence never changes; an acquisition that has
+// the guard in [WithGuards] can. Seal returns early if ctx is done or the lease ends.
 func (l *Lease) Seal(ctx context.Context, guards ...Guard) error {
-	for _, g := range guards {
-		if g == nil {
-			return errors.New("piton: nil guard")
-		}
+	if slices.Contains(guards, nil) {
+		return errors.New("piton: nil guard")
 	}
 	if err := l.Err(); err != nil {
 		return err
 	}
-	sealing, cancel := context.WithCancelCause(l.Context())
-	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
-	err := sealEach(sealing, nil, l.Fence(), guards)
+	sealCtx, cancel := mergeCancel(l.Context(), ctx)
+	defer cancel()
+	err := sealAll(sealCtx, nil, l.Fence(), guards)
 	switch {
 	case l.Err() != nil:
 		return l.Err()
@@ -104,15 +42,69 @@ func (l *Lease) Seal(ctx context.Context, guards ...Guard) error {
 	return nil
 }
 
-// repair lifts the lease's token above the mark.
+// seal seals the Locker's guards for a new lease. If one rejects the fence as stale, the
+// coordinator may have lost its token counter, so seal repairs the token and starts over.
+func (a *acquisition) seal(ctx context.Context, lease *Lease) error {
+	if len(a.guards) == 0 {
+		return lease.Err()
+	}
+	sealCtx, cancel := mergeCancel(lease.Context(), ctx)
+	defer cancel()
+	for repairs := 0; ; repairs++ {
+		err := sealAll(sealCtx, a.closing.Done(), lease.Fence(), a.guards)
+		var stale *StaleError
+		switch {
+		case lease.Err() != nil:
+			return lease.Err()
+		case a.cancelCause(ctx) != nil:
+			return a.canceledError(ctx)
+		case err == nil:
+			return nil
+		case !errors.As(err, &stale):
+			return fmt.Errorf("piton: sealing the storage for lock %q: %w", a.lock, err)
+		case repairs == maxRepairs:
+			return fmt.Errorf("piton: lock %q: token still stale after %d repairs: %w", a.lock, repairs, err)
+		}
+		if err := a.repair(ctx, lease, stale); err != nil {
+			return err
+		}
+	}
+}
+
+// sealAll seals the guards in order and stops at the first failure.
+func sealAll(ctx context.Context, closing <-chan struct{}, f Fence, guards []Guard) error {
+	for i, g := range guards {
+		_, _, err := callInterruptibly(ctx, closing, func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, g.Seal(ctx, f)
+		})
+		switch {
+		case err == nil:
+		case len(guards) == 1:
+			return err
+		default:
+			return fmt.Errorf("guard %d of %d (%s): %w", i+1, len(guards), guardName(g), err)
+		}
+	}
+	return nil
+}
+
+func guardName(g Guard) string {
+	if named, ok := g.(fmt.Stringer); ok {
+		return named.String()
+	}
+	return fmt.Sprintf("%T", g)
+}
+
+// repair replaces the lease's token with one above the high-water mark. The new token must come
+// from the coordinator, so that a superseded holder cannot overtake its successor.
 func (a *acquisition) repair(ctx context.Context, lease *Lease, stale *StaleError) error {
-	if stale.Mark.Token > MaxToken-floorRoom {
+	if stale.Mark.Token > MaxToken-tokenHeadroom {
 		return fmt.Errorf("piton: high-water mark %d of lock %q is implausibly large; reset it to the latest lease's token: %w", stale.Mark.Token, a.lock, stale)
 	}
 	old := *lease.grant.Load()
-	a.beats.pause(lease)
+	a.scheduler.beginRepair(lease)
 	r := Request{Lock: a.lock, Holder: old.Holder, Owner: a.owner, TTL: a.ttl, Floor: stale.Mark.Token}
-	grant, sent, err := a.ask(ctx, r)
+	grant, sent, err := a.request(ctx, r)
 	if err != nil {
 		a.cleanUp(ctx, r)
 	}
@@ -120,15 +112,15 @@ func (a *acquisition) repair(ctx context.Context, lease *Lease, stale *StaleErro
 	switch {
 	case errors.As(err, &held):
 		lost := &LostError{Lock: a.lock, Token: old.Token, Holder: old.Holder, Reason: ReasonTaken, By: held.Token, Err: err}
-		a.beats.end(lease, lost)
+		a.scheduler.end(lease, lost)
 		if !a.wait {
-			return err
+			return err // TryAcquire reports ErrHeld; Acquire sees ErrLost and starts over
 		}
 		return lost
 	case err != nil:
 		return err
 	}
-	a.beats.repaired(lease, grant, sent)
-	a.emit(Event{Kind: EventRepaired, Lock: a.lock, Token: grant.Token, Holder: grant.Holder, Err: stale})
+	a.scheduler.finishRepair(lease, grant, sent)
+	a.emit(newEvent(EventRepaired, grant.Fence, 0, stale))
 	return nil
 }

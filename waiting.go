@@ -8,126 +8,134 @@ import (
 )
 
 const (
-	shortestPoll = 10 * time.Millisecond
-	longestPoll  = 200 * time.Millisecond
-	unknownLeft  = time.Second // look again when the coordinator does not tell how long
-	hintsMayFail = 5 * time.Second
+	minPollInterval = 10 * time.Millisecond
+	maxPollInterval = 200 * time.Millisecond
+
+	// assumedRemaining is used when the coordinator does not report when a grant expires.
+	assumedRemaining = time.Second
+
+	// maxNotificationWait limits how long a subscriber goes without retrying. Its connection may
+	// have died silently, or the waiter ahead of it may be frozen.
+	maxNotificationWait = 5 * time.Second
+
+	resubscribeInterval = 5 * time.Second
 )
 
-// waiting is how one holder id waits for the end of another's lease: in the
-// coordinator's queue, by hints, or, with the zero value, by polling.
-type waiting struct {
-	queuer Queuer               // nil: not in a queue
-	looks  <-chan time.Duration // of the queuer
-	hints  <-chan struct{}      // of a Waiter
-	stop   func()               // nil: no subscription
+// waitState tracks how an acquisition learns that a lock may be free. It starts by polling and
+// switches to notifications once the coordinator confirms a subscription.
+type waitState struct {
+	subscription // zero while polling
+	pollInterval time.Duration
 
-	poll    time.Duration       // before the next look, without a subscription
-	pending <-chan subscription // asked for, not confirmed yet; nil: none
-	forget  context.CancelFunc  // ends the asking
-	again   time.Time           // not to be asked for before
+	pending       <-chan result[subscription] // the subscribe request in flight, or nil
+	cancelPending context.CancelFunc
+	resubscribeAt time.Time // earliest time for another subscribe request
 }
 
-// subscription is the answer to a Waiter's or Queuer's subscribing.
+// A subscription holds the results of either Queuer.Turns or Waiter.Watch.
 type subscription struct {
-	waiting
-	err error
+	queuer     Queuer               // nil for Watch
+	retryAfter <-chan time.Duration // from Turns
+	hints      <-chan struct{}      // from Watch
+	stop       func()
 }
 
-// subscribe asks for push beside the polling, which goes on until it is confirmed.
+func (w *waitState) isSubscribed() bool { return w.stop != nil }
+
+// subscribe requests notifications in the background, if the coordinator supports them.
 func (a *acquisition) subscribe(ctx context.Context, holder string) {
 	w := &a.waiting
-	if w.stop != nil || w.pending != nil || time.Now().Before(w.again) {
+	if w.isSubscribed() || w.pending != nil || time.Now().Before(w.resubscribeAt) {
 		return
 	}
-	var subscribe func(ctx context.Context) subscription
-	switch c := a.coord.(type) {
-	case Queuer:
-		subscribe = func(ctx context.Context) (s subscription) {
-			s.queuer = c
-			s.looks, s.stop, s.err = c.Turns(ctx, a.lock, holder)
-			return s
-		}
-	case Waiter:
-		subscribe = func(ctx context.Context) (s subscription) {
-			s.hints, s.stop, s.err = c.Watch(ctx, a.lock)
-			return s
-		}
-	default:
+	queuer, _ := a.coord.(Queuer)
+	waiter, _ := a.coord.(Waiter)
+	if queuer == nil && waiter == nil {
 		return
 	}
-	answer := make(chan subscription, 1)
-	w.pending, w.again = answer, time.Now().Add(hintsMayFail)
-	ctx, cancel := context.WithTimeout(ctx, a.patience())
-	w.forget = cancel
+	pending := make(chan result[subscription], 1)
+	ctx, cancel := context.WithTimeout(ctx, a.requestTimeout())
+	w.pending, w.cancelPending = pending, cancel
+	w.resubscribeAt = time.Now().Add(resubscribeInterval)
 	go func() {
 		defer cancel()
-		answer <- subscribe(ctx)
+		s := subscription{queuer: queuer}
+		var err error
+		if queuer != nil {
+			s.retryAfter, s.stop, err = queuer.Turns(ctx, a.lock, holder)
+		} else {
+			s.hints, s.stop, err = waiter.Watch(ctx, a.lock)
+		}
+		pending <- result[subscription]{s, err}
 	}()
 }
 
-// stopWaiting ends the subscription, also one that is still being asked for.
-func (a *acquisition) stopWaiting() {
+// unsubscribe ends the subscription, including one that has not been confirmed yet.
+func (a *acquisition) unsubscribe() {
 	w := a.waiting
-	a.waiting = waiting{}
-	if w.stop != nil {
+	a.waiting = waitState{}
+	if w.isSubscribed() {
 		w.stop()
 	}
-	if w.pending != nil {
-		w.forget()
+	if pending := w.pending; pending != nil {
+		w.cancelPending()
 		go func() {
-			if s := <-w.pending; s.err == nil {
-				s.stop()
+			if r := <-pending; r.err == nil {
+				r.value.stop()
 			}
 		}()
 	}
 }
 
-// pause waits until a look may pay: at most until the lease that is waited for can
-// be over. What is told is no more than a hint: a connection may be gone without anybody
-// knowing it, or those who were told before this waiter be frozen. So that waiting for it is
-// bounded, too.
-func (a *acquisition) pause(ctx context.Context, left time.Duration) error {
-	if left <= 0 {
-		left = unknownLeft
+// nextDelay returns how long to wait if no notification arrives, given the time remaining on the
+// current holder's grant.
+func (w *waitState) nextDelay(remaining time.Duration) time.Duration {
+	if remaining <= 0 {
+		remaining = assumedRemaining
 	}
+	delay := min(max(remaining, minPollInterval), maxNotificationWait)
+	if !w.isSubscribed() {
+		w.pollInterval = max(w.pollInterval, minPollInterval)
+		delay = min(delay, clock.Around(w.pollInterval))
+		w.pollInterval = min(maxPollInterval, w.pollInterval*3/2)
+	}
+	return delay
+}
+
+// waitForRelease blocks until the lock may be free. It fails only if the acquisition is canceled.
+func (a *acquisition) waitForRelease(ctx context.Context, remaining time.Duration) error {
 	w := &a.waiting
-	d := min(max(left, shortestPoll), hintsMayFail)
-	if w.stop == nil {
-		w.poll = max(w.poll, shortestPoll)
-		d = min(d, clock.Around(w.poll))
-		w.poll = min(longestPoll, w.poll*3/2)
-	}
-	poke := a.turn.poke
+	localRelease := a.ticket.wake
 	if w.queuer != nil {
-		poke = nil // who is next is told
+		localRelease = nil // the coordinator notifies the next waiter, which may not be this one
 	}
-	end := time.Now().Add(d)
-	timer := time.NewTimer(d)
+	delay := w.nextDelay(remaining)
+	deadline := time.Now().Add(delay)
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
 		select {
-		case s := <-w.pending:
+		case r := <-w.pending:
 			w.pending = nil
-			if s.err == nil {
-				a.waiting = s.waiting
-				return nil // the lock may have ended before the subscription
+			if r.err == nil {
+				w.subscription = r.value
+				return nil // the lock may have been released before the subscription began
 			}
 		case <-w.hints:
 			return nil
-		case look := <-w.looks:
-			if look <= 0 {
+		case d := <-w.retryAfter:
+			if d <= 0 {
 				return nil
 			}
-			timer.Reset(min(look, time.Until(end)))
-		case <-poke:
+			timer.Reset(min(d, time.Until(deadline)))
+		case <-localRelease:
 			return nil
 		case <-timer.C:
 			return nil
 		case <-ctx.Done():
-			return a.ended(ctx)
+			return a.canceledError(ctx)
 		case <-a.closing.Done():
-			return a.ended(ctx)
+			return a.canceledError(ctx)
 		}
 	}
 }
