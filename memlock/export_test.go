@@ -1,15 +1,15 @@
 package memlock
 
-// Forget loses all that the coordinator knows.
+// Forget simulates a total loss of data.
 func (c *Coordinator) Forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = 0
+	c.lastToken = 0
 	clear(c.locks)
-	clear(c.far)
+	clear(c.hugeTokens)
 }
 
-// Kept counts the entries that the coordinator keeps.
+// Kept returns the number of lock and watcher entries in memory.
 func (c *Coordinator) Kept() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,15 +1,10 @@
-// Package memlock is a coordinator within one process: for tests, and for work
-// that only goroutines of one program contend for. It needs no server and keeps
-// nothing when the program ends; with a guard attached the tokens heal on the
-// first acquisition afterwards, as after any coordinator's loss of memory.
+// Package memlock provides an in-memory coordinator for tests and single-process programs.
 //
-// Time is Go's monotonic clock, and that of the bubble within testing/synctest.
-// It stands still while the machine sleeps; leases, whose clock goes on, end first.
+//	locker, err := piton.New(memlock.New())
 //
-// All locks share one counter, so that a free lock needs no entry: what is kept
-// are the held locks, and those that ended unreleased until the next clean-up,
-// at most as many again. Only a lock whose token a floor of 2^52 or more demanded
-// is remembered for ever: as the counter of all it would use up the numbers.
+// It uses Go's monotonic clock, so it works with the fake time of [testing/synctest]. Tokens
+// restart at 1 in each new Coordinator; a Locker with a guard raises them above the guard's
+// high-water mark automatically.
 package memlock
 
 import (
@@ -24,38 +19,40 @@ import (
 	"github.com/pitonlock/piton/internal/clock"
 )
 
-// Coordinator grants leases within this process. It implements
-// [piton.Coordinator], [piton.Waiter], [piton.Inspector] and [piton.Breaker]. Its
-// methods never block, so that they look at their context once, at the start.
+// A Coordinator grants locks within one process. It implements [piton.Coordinator],
+// [piton.Waiter], [piton.Inspector] and [piton.Breaker], and is safe for concurrent use. Its
+// methods do not block, and check their context only on entry.
 type Coordinator struct {
 	clock *clock.Clock
 
-	mu       sync.Mutex
-	last     piton.Token            // the greatest token of any lock, but for
-	far      map[string]piton.Token // those far above all others
-	locks    map[string]entry
-	cleanAt  int // clean up when so many are kept
-	watchers map[string]map[chan struct{}]struct{}
+	mu         sync.Mutex
+	lastToken  piton.Token            // shared by all locks, so a free lock needs no entry
+	hugeTokens map[string]piton.Token // separate counters for locks above hugeToken
+	locks      map[string]entry
+	sweepAt    int // size of locks that triggers the next sweep
+	watchers   map[string]map[chan struct{}]struct{}
 }
 
 type entry struct {
 	holder, owner string
 	token         piton.Token
-	heard, end    time.Duration // its last grant or renewal, and its end
+	renewedAt     time.Duration
+	expiresAt     time.Duration
 }
 
 const (
-	longestTTL = 100 * 365 * 24 * time.Hour
+	maxTTL       = 100 * 365 * 24 * time.Hour
+	minSweepSize = 64
 
-	fewLocks = 64 // below it nothing is cleaned up
-	farToken = piton.Token(1) << 52
+	// A floor this high must not raise the shared counter, or every lock could run out of tokens.
+	hugeToken = piton.Token(1) << 52
 )
 
-// New returns a coordinator without any lock held.
+// New returns a Coordinator with no locks held.
 func New() *Coordinator {
 	return &Coordinator{
-		clock: clock.NewWith(nil), locks: map[string]entry{}, far: map[string]piton.Token{},
-		watchers: map[string]map[chan struct{}]struct{}{}, cleanAt: fewLocks,
+		clock: clock.NewWith(nil), locks: map[string]entry{}, hugeTokens: map[string]piton.Token{},
+		watchers: map[string]map[chan struct{}]struct{}{}, sweepAt: minSweepSize,
 	}
 }
 
@@ -67,8 +64,8 @@ func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant
 	if r.Holder == "" || r.TTL <= 0 {
 		return piton.Grant{}, fmt.Errorf("memlock: holder %q and TTL %v; want a holder and a TTL above 0", r.Holder, r.TTL)
 	}
-	if r.TTL > longestTTL {
-		return piton.Grant{}, fmt.Errorf("memlock: TTL %v is too long; want at most %v", r.TTL, longestTTL)
+	if r.TTL > maxTTL {
+		return piton.Grant{}, fmt.Errorf("memlock: TTL %v is too long; want at most %v", r.TTL, maxTTL)
 	}
 	if r.Floor >= piton.MaxToken {
 		return piton.Grant{}, fmt.Errorf("memlock: no token above the floor %d is left; want a floor below %d", r.Floor, piton.MaxToken)
@@ -81,23 +78,23 @@ func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant
 	now := c.clock.Now()
 	e, held := c.get(r.Lock, now)
 	if held && e.holder != r.Holder {
-		return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Owner: e.owner, Token: e.token, Remaining: e.end - now}
+		return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Owner: e.owner, Token: e.token, Remaining: e.expiresAt - now}
 	}
 	if !held || e.token <= r.Floor {
-		next := max(c.last, c.far[r.Lock], r.Floor) + 1
+		next := max(c.lastToken, c.hugeTokens[r.Lock], r.Floor) + 1
 		switch {
 		case next > piton.MaxToken:
 			return piton.Grant{}, fmt.Errorf("memlock: no token above %d is left; want a floor below %d", next-1, piton.MaxToken)
-		case next > farToken:
-			c.far[r.Lock] = next
+		case next > hugeToken:
+			c.hugeTokens[r.Lock] = next
 		default:
-			c.last = next
+			c.lastToken = next
 		}
 		e.token = next
 	}
-	e.holder, e.owner, e.heard, e.end = r.Holder, r.Owner, now, now+r.TTL
+	e.holder, e.owner, e.renewedAt, e.expiresAt = r.Holder, r.Owner, now, now+r.TTL
 	c.locks[r.Lock] = e
-	c.clean(now)
+	c.sweep(now)
 	return grant(r.Lock, e, r.TTL), nil
 }
 
@@ -105,28 +102,27 @@ func grant(lock string, e entry, ttl time.Duration) piton.Grant {
 	return piton.Grant{Fence: piton.Fence{Lock: lock, Token: e.token, Holder: e.holder}, TTL: ttl}
 }
 
-// get returns the entry of a lock that is held now.
+// get returns the lock's entry and reports whether it is held. It deletes an expired entry.
 func (c *Coordinator) get(lock string, now time.Duration) (entry, bool) {
 	e, ok := c.locks[lock]
-	if ok && e.end <= now {
+	if ok && e.expiresAt <= now {
 		delete(c.locks, lock)
 		return entry{}, false
 	}
 	return e, ok
 }
 
-// clean drops entries that ended, when there are twice as many as after the last
-// time, so that its cost is constant per acquisition.
-func (c *Coordinator) clean(now time.Duration) {
-	if len(c.locks) < c.cleanAt {
+// sweep deletes expired entries each time the map has doubled, for a constant amortized cost.
+func (c *Coordinator) sweep(now time.Duration) {
+	if len(c.locks) < c.sweepAt {
 		return
 	}
 	for lock, e := range c.locks {
-		if e.end <= now {
+		if e.expiresAt <= now {
 			delete(c.locks, lock)
 		}
 	}
-	c.cleanAt = max(fewLocks, 2*len(c.locks))
+	c.sweepAt = max(minSweepSize, 2*len(c.locks))
 }
 
 // Renew implements [piton.Coordinator].
@@ -140,19 +136,19 @@ func (c *Coordinator) Renew(ctx context.Context, g piton.Grant) (piton.Grant, er
 	e, held := c.get(g.Lock, now)
 	switch {
 	case !held:
-		return piton.Grant{}, lost(g, piton.ReasonExpired, 0)
+		return piton.Grant{}, lostError(g, piton.ReasonExpired, 0)
 	case e.holder != g.Holder:
-		return piton.Grant{}, lost(g, piton.ReasonTaken, e.token)
+		return piton.Grant{}, lostError(g, piton.ReasonTaken, e.token)
 	case e.token != g.Token:
-		return piton.Grant{}, lost(g, piton.ReasonReplaced, e.token)
+		return piton.Grant{}, lostError(g, piton.ReasonReplaced, e.token)
 	}
-	e.heard, e.end = now, now+g.TTL
+	e.renewedAt, e.expiresAt = now, now+g.TTL
 	c.locks[g.Lock] = e
 	return grant(g.Lock, e, g.TTL), nil
 }
 
-func lost(g piton.Grant, why piton.Reason, by piton.Token) error {
-	return &piton.LostError{Lock: g.Lock, Token: g.Token, Holder: g.Holder, Reason: why, By: by}
+func lostError(g piton.Grant, reason piton.Reason, by piton.Token) error {
+	return &piton.LostError{Lock: g.Lock, Token: g.Token, Holder: g.Holder, Reason: reason, By: by}
 }
 
 // Release implements [piton.Coordinator].
@@ -167,16 +163,16 @@ func (c *Coordinator) Release(ctx context.Context, g piton.Grant) error {
 	case !held:
 		return nil
 	case e.holder != g.Holder:
-		return lost(g, piton.ReasonTaken, e.token)
+		return lostError(g, piton.ReasonTaken, e.token)
 	case g.Token != 0 && e.token != g.Token:
-		return lost(g, piton.ReasonReplaced, e.token)
+		return lostError(g, piton.ReasonReplaced, e.token)
 	}
-	c.end(g.Lock)
+	c.free(g.Lock)
 	return nil
 }
 
-// end frees a lock and tells who watches it.
-func (c *Coordinator) end(lock string) {
+// free deletes a lock and notifies its watchers.
+func (c *Coordinator) free(lock string) {
 	delete(c.locks, lock)
 	for hint := range c.watchers[lock] {
 		select {
@@ -186,8 +182,7 @@ func (c *Coordinator) end(lock string) {
 	}
 }
 
-// Watch implements [piton.Waiter]. It hints at releases; expiry is for the caller
-// to foresee.
+// Watch implements [piton.Waiter]. Release and Break send a hint; expiry does not.
 func (c *Coordinator) Watch(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, err
@@ -234,7 +229,7 @@ func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]pit
 	now := c.clock.Now()
 	var list []piton.Held
 	for lock, e := range c.locks {
-		if e.end > now && strings.HasPrefix(lock, prefix) {
+		if e.expiresAt > now && strings.HasPrefix(lock, prefix) {
 			list = append(list, describe(lock, e, now))
 		}
 	}
@@ -246,7 +241,7 @@ func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]pit
 }
 
 func describe(lock string, e entry, now time.Duration) piton.Held {
-	return piton.Held{Lock: lock, Token: e.token, Owner: e.owner, Remaining: e.end - now, HeartbeatAge: now - e.heard}
+	return piton.Held{Lock: lock, Token: e.token, Owner: e.owner, Remaining: e.expiresAt - now, HeartbeatAge: now - e.renewedAt}
 }
 
 // Break implements [piton.Breaker].
@@ -262,8 +257,8 @@ func (c *Coordinator) Break(ctx context.Context, lock string, token piton.Token)
 	case !held:
 		return false, nil
 	case e.token != token:
-		return false, &piton.HeldError{Lock: lock, Owner: e.owner, Token: e.token, Remaining: e.end - now}
+		return false, &piton.HeldError{Lock: lock, Owner: e.owner, Token: e.token, Remaining: e.expiresAt - now}
 	}
-	c.end(lock)
+	c.free(lock)
 	return true, nil
 }

@@ -6,8 +6,7 @@ import (
 	"unsafe"
 )
 
-// clockBoottime is CLOCK_BOOTTIME of linux/time.h: CLOCK_MONOTONIC and the time
-// that the system was suspended (clock_gettime(2)).
+// clockBoottime is CLOCK_BOOTTIME, a monotonic clock that includes suspend. See clock_gettime(2).
 const clockBoottime = 7
 
 func bootTime() (time.Duration, bool) {

@@ -1,11 +1,9 @@
-// Package clock reads the time that a lease lives by: how long this machine has
-// run since the clock was made, with the time that it slept.
+// Package clock measures elapsed time for lease deadlines, including time spent suspended.
 //
-// The wall clock is never read, because it can be set. Go's monotonic clock
-// stands still on Linux while the machine is suspended (CLOCK_MONOTONIC), and a
-// lease at a coordinator does not; CLOCK_BOOTTIME goes on. The clock is
-// whichever of the two is ahead. Elsewhere than on Linux the monotonic clock is
-// all there is.
+// On Linux, Go's monotonic clock stops while the machine is suspended, but the coordinator's does
+// not. A resumed laptop or VM would consider a long-expired lease valid, so this package adds the
+// time by which CLOCK_BOOTTIME is ahead. Other systems use the monotonic clock alone. The wall
+// clock is never used, because it can jump.
 package clock
 
 import (
@@ -13,27 +11,24 @@ import (
 	"time"
 )
 
-// step is the smallest lead of the boot clock that counts as sleep. The two
-// clocks are read one after the other, and a program in a testing/synctest
-// bubble has a monotonic clock that starts behind; neither is sleep.
-const step = time.Millisecond
+// minSuspend is the smallest lead of the boot clock that counts as a suspend. The two clocks are
+// not read at the same instant, so smaller differences are noise.
+const minSuspend = time.Millisecond
 
-// fresh is for how long a reading of the boot clock stands: to read it is a system call.
-// So a sleep is seen at the latest when the machine has run for as long again. It
-// takes the machine longer than that to fall asleep after it has stopped its programs.
-const fresh = time.Millisecond
+// bootReadInterval limits how often the boot clock is read, because that takes a system call.
+// Suspending a machine takes longer than this, so the first reading after a resume is fresh.
+const bootReadInterval = time.Millisecond
 
-// A Clock counts from when it was made. It is safe for concurrent use.
+// A Clock measures the time since its creation. It is safe for concurrent use.
 type Clock struct {
-	start     time.Time
-	boot      func() (time.Duration, bool)
-	startBoot time.Duration
-	slept     atomic.Int64 // until read
-	read      atomic.Int64 // when the boot clock was read, by the monotonic clock
+	start        time.Time
+	boot         func() (time.Duration, bool)
+	startBoot    time.Duration
+	suspended    atomic.Int64 // total time suspended, as of lastBootRead
+	lastBootRead atomic.Int64 // monotonic time since start
 }
 
-// New returns a clock that reads zero now. The boot clock of the machine is used
-// where it has one.
+// New returns a clock that starts at zero and uses the machine's boot clock, if it has one.
 func New() *Clock {
 	if repeatable.Load() {
 		return NewWith(nil)
@@ -41,8 +36,8 @@ func New() *Clock {
 	return NewWith(bootTime)
 }
 
-// NewWith is New with another boot clock, for tests. boot may be nil: none. Its
-// second result is false when it cannot be read.
+// NewWith is like New with a custom boot clock, which returns false if it cannot be read.
+// If boot is nil, only the monotonic clock is used.
 func NewWith(boot func() (time.Duration, bool)) *Clock {
 	c := &Clock{boot: boot}
 	if boot != nil {
@@ -55,35 +50,33 @@ func NewWith(boot func() (time.Duration, bool)) *Clock {
 	return c
 }
 
-// Now is the time since the clock was made, sleep included. It never goes back.
+// Now returns the time since the clock was created. It never decreases.
 func (c *Clock) Now() time.Duration {
 	mono := time.Since(c.start)
 	if c.boot == nil {
 		return mono
 	}
-	if mono-time.Duration(c.read.Load()) >= fresh {
+	if mono-time.Duration(c.lastBootRead.Load()) >= bootReadInterval {
 		boot, ok := c.boot()
 		mono = time.Since(c.start)
-		if slept := boot - c.startBoot - mono; ok && slept >= step {
-			c.sleptFor(slept)
+		if suspended := boot - c.startBoot - mono; ok && suspended >= minSuspend {
+			c.recordSuspend(suspended)
 		}
-		c.read.Store(int64(mono)) // after slept
+		c.lastBootRead.Store(int64(mono)) // last, so callers that skip the read see the suspend
 	}
-	return mono + time.Duration(c.slept.Load())
+	return mono + time.Duration(c.suspended.Load())
 }
 
-// sleptFor notes how long the machine has slept in all. Of readings at the same time the
-// longest counts.
-func (c *Clock) sleptFor(slept time.Duration) {
+// recordSuspend raises the total time suspended. Among concurrent calls, the largest value wins.
+func (c *Clock) recordSuspend(suspended time.Duration) {
 	for {
-		old := c.slept.Load()
-		if int64(slept)-old < int64(step) || c.slept.CompareAndSwap(old, int64(slept)) {
+		old := c.suspended.Load()
+		if int64(suspended)-old < int64(minSuspend) || c.suspended.CompareAndSwap(old, int64(suspended)) {
 			return
 		}
 	}
 }
 
-// CountsSleep tells whether the time that the machine sleeps is seen. Timers of
-// the runtime do not see it, so that whoever waits must look at the clock again
-// and again.
+// CountsSleep reports whether the clock includes time spent suspended. Go's timers do not, so a
+// caller that waits for a deadline must also poll Now.
 func (c *Clock) CountsSleep() bool { return c.boot != nil }

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-func TestSleepIsCounted(t *testing.T) {
+func TestSuspendIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slept := time.Duration(0)
+		suspended := time.Duration(0)
 		start := time.Now()
-		c := NewWith(func() (time.Duration, bool) { return 5*time.Hour + time.Since(start) + slept, true })
+		c := NewWith(func() (time.Duration, bool) { return 5*time.Hour + time.Since(start) + suspended, true })
 		time.Sleep(time.Second)
 		if got := c.Now(); got != time.Second {
 			t.Fatalf("after one second awake the clock reads %v", got)
 		}
-		slept = time.Hour
-		time.Sleep(fresh)
-		if got := c.Now(); got != time.Hour+time.Second+fresh {
+		suspended = time.Hour
+		time.Sleep(bootReadInterval)
+		if got := c.Now(); got != time.Hour+time.Second+bootReadInterval {
 			t.Fatalf("a millisecond after an hour of sleep the clock reads %v", got)
 		}
-		if got := c.Now(); got != time.Hour+time.Second+fresh {
+		if got := c.Now(); got != time.Hour+time.Second+bootReadInterval {
 			t.Fatalf("at the same time it reads %v", got)
 		}
 	})
 }
 
-func TestABootClockThatStandsStillIsIgnored(t *testing.T) {
+func TestStoppedBootClockIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewWith(func() (time.Duration, bool) { return time.Hour, true })
 		time.Sleep(time.Minute)
@@ -37,7 +37,7 @@ func TestABootClockThatStandsStillIsIgnored(t *testing.T) {
 	})
 }
 
-func TestWithoutABootClock(t *testing.T) {
+func TestNoBootClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, boot := range map[string]func() (time.Duration, bool){
 			"none": nil, "unreadable": func() (time.Duration, bool) { return 0, false },
@@ -51,7 +51,7 @@ func TestWithoutABootClock(t *testing.T) {
 	})
 }
 
-func TestTheMachinesClock(t *testing.T) {
+func TestSystemClock(t *testing.T) {
 	c := New()
 	if want := runtime.GOOS == "linux"; c.CountsSleep() != want {
 		t.Errorf("CountsSleep is %v, want %v", c.CountsSleep(), want)

@@ -6,16 +6,14 @@ import (
 	"time"
 )
 
-// repeatable is set when all time is that of bubbles of testing/synctest.
 var repeatable atomic.Bool
 
-// Repeatable makes the jitter, and the clocks that are made from now on, depend on time
-// alone, for simulations: in a bubble of testing/synctest time is the same each time they
-// are played, while chance and the machine's boot clock are not.
+// Repeatable prepares the process for deterministic simulations under testing/synctest. Jitter
+// becomes a function of the current time, and new clocks ignore the machine's boot clock.
 func Repeatable() { repeatable.Store(true) }
 
-// Around returns d, by up to a half less or more, so that those who failed at the same
-// time don't come back at the same time.
+// Around returns a random duration in [d/2, 3d/2), so that clients do not retry in lockstep.
+// It panics unless d is positive.
 func Around(d time.Duration) time.Duration {
 	if repeatable.Load() {
 		return d/2 + time.Duration(rand.New(rand.NewPCG(0, uint64(time.Now().UnixNano()))).Int64N(int64(d)))
