@@ -8,8 +8,8 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// helpers are the programs that this test binary can be instead of the tests:
-// separate processes that a test stops, kills or lets talk to a server.
+// helpers are the subprocesses that tests can start, pause and kill. If helperVariable names one,
+// the test binary runs it instead of the tests.
 var helpers = map[string]func() error{}
 
 const helperVariable = "PITON_E2E_HELPER"

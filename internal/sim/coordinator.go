@@ -7,65 +7,76 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// server grants leases by a counter that it may forget, and by a clock of its own.
+// A server is the simulated coordinator. Its methods require world.mu to be held.
 type server struct {
-	w      *world
-	rate   float64       // of its clock
-	ahead  time.Duration // what its clock was set by
-	last   map[string]piton.Token
-	grants map[string]granted
-	hints  map[*watch]bool
-	queues map[string][]string // of each lock: who waits, by holder
-	places map[string]*place   // by holder
+	w           *world
+	rate        float64                // clock speed relative to the processes
+	offset      time.Duration          // size of the clock jump
+	last        map[string]piton.Token // by lock
+	grants      map[string]grantRecord // by lock
+	watches     map[*watch]bool
+	queues      map[string][]string    // by lock: holder IDs of the waiters
+	subscribers map[string]*subscriber // by holder
 }
 
-// watch is one subscription to the ends of a lock.
+func newServer(w *world) *server {
+	return &server{
+		w:           w,
+		rate:        1,
+		last:        map[string]piton.Token{},
+		grants:      map[string]grantRecord{},
+		watches:     map[*watch]bool{},
+		queues:      map[string][]string{},
+		subscribers: map[string]*subscriber{},
+	}
+}
+
+// A watch is a subscription to the releases of a lock.
 type watch struct {
 	*process
 	lock string
 	hint chan struct{}
 }
 
-// granted is a grant with the turn that asked for it.
-type granted struct {
+type grantRecord struct {
 	piton.Grant
-	end  time.Duration
-	turn *turn
+	expiresAt   time.Duration
+	acquisition *acquisition
 }
 
 func (s *server) now() time.Duration {
-	return time.Duration(float64(s.w.now())*s.rate) + s.ahead
+	return time.Duration(float64(s.w.now())*s.rate) + s.offset
 }
 
-// present returns who has the lock now.
-func (s *server) present(lock string) (granted, bool) {
+// current returns the lock's grant and reports whether it is unexpired.
+func (s *server) current(lock string) (grantRecord, bool) {
 	g, ok := s.grants[lock]
-	return g, ok && s.now() < g.end
+	return g, ok && s.now() < g.expiresAt
 }
 
-func (s *server) acquire(p *process, t *turn, r piton.Request) (piton.Grant, error) {
-	g, held := s.present(r.Lock)
+func (s *server) acquire(p *process, t *acquisition, r piton.Request) (piton.Grant, error) {
+	g, held := s.current(r.Lock)
 	if !held {
 		s.offer(r.Lock, r.Holder)
-		g, held = s.present(r.Lock)
+		g, held = s.current(r.Lock)
 	}
 	if held && g.Holder != r.Holder {
-		if t != nil && t == g.turn && t.try {
-			s.w.violated("UnknownIsNotNo", r.Lock, "an acquisition is told that the lock is held, by itself: token %d", g.Token)
+		if t != nil && t == g.acquisition && t.try {
+			s.w.violated("UnknownIsNotNo", r.Lock, "TryAcquire was blocked by its own grant, token %d", g.Token)
 		}
-		return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Token: g.Token, Remaining: g.end - s.now()}
+		return piton.Grant{}, &piton.HeldError{Lock: r.Lock, Token: g.Token, Remaining: g.expiresAt - s.now()}
 	}
 	if !held || g.Token <= r.Floor {
-		g.Fence = s.mint(r.Lock, r.Holder, r.Floor)
+		g.Fence = s.nextFence(r.Lock, r.Holder, r.Floor)
 	}
-	g.TTL, g.end, g.turn = r.TTL, s.now()+r.TTL, t
+	g.TTL, g.expiresAt, g.acquisition = r.TTL, s.now()+r.TTL, t
 	s.grants[r.Lock] = g
-	s.noteGrant(p, "granted", g.Fence)
+	s.recordGrant(p, "granted", g.Fence)
 	return g.Grant, nil
 }
 
-// mint makes the next token of a lock.
-func (s *server) mint(lock, holder string, floor piton.Token) piton.Fence {
+// nextFence issues the next token of a lock.
+func (s *server) nextFence(lock, holder string, floor piton.Token) piton.Fence {
 	before := s.last[lock]
 	f := piton.Fence{Lock: lock, Token: max(before, floor) + 1, Holder: holder}
 	s.last[lock] = f.Token
@@ -76,60 +87,60 @@ func (s *server) mint(lock, holder string, floor piton.Token) piton.Fence {
 	return f
 }
 
-// noteGrant notes a grant, and when its holder had the lock for the first time.
-func (s *server) noteGrant(p *process, what string, f piton.Fence) {
-	if _, known := s.w.since[f.Holder]; !known {
-		s.w.since[f.Holder] = s.w.now()
+// recordGrant adds a grant to the trace and checks that it overlaps no valid lease.
+func (s *server) recordGrant(p *process, what string, f piton.Fence) {
+	if _, known := s.w.firstGranted[f.Holder]; !known {
+		s.w.firstGranted[f.Holder] = s.w.now()
 	}
-	s.w.note(p, what, f, 0, nil)
-	s.w.alone(f)
+	s.w.record(p, what, f, 0, nil)
+	s.w.checkExclusive(f)
 }
 
 func (s *server) renew(g piton.Grant) (piton.Grant, error) {
-	now, held := s.present(g.Lock)
-	if err := mismatch(g, now, held); err != nil {
+	cur, held := s.current(g.Lock)
+	if err := checkOwner(g, cur, held); err != nil {
 		return piton.Grant{}, err
 	}
-	now.end = s.now() + now.TTL
-	s.grants[g.Lock] = now
-	return now.Grant, nil
+	cur.expiresAt = s.now() + cur.TTL
+	s.grants[g.Lock] = cur
+	return cur.Grant, nil
 }
 
 func (s *server) release(p *process, g piton.Grant) error {
 	if g.Token == 0 {
 		s.leave(g.Lock, g.Holder)
 	}
-	now, held := s.present(g.Lock)
+	cur, held := s.current(g.Lock)
 	if !held {
 		return nil
 	}
 	if g.Token == 0 {
-		g.Token = now.Token // whatever the holder has
+		g.Token = cur.Token // matches any grant of this holder
 	}
-	if err := mismatch(g, now, held); err != nil {
+	if err := checkOwner(g, cur, held); err != nil {
 		return err
 	}
 	delete(s.grants, g.Lock)
-	s.tell(g.Lock)
-	s.w.note(p, "released", now.Fence, 0, nil)
+	s.notifyWatchers(g.Lock)
+	s.w.record(p, "released", cur.Fence, 0, nil)
 	s.offer(g.Lock, "")
-	if s.w.working[now.Holder] {
-		s.w.violated("ReleaseAfterWork", g.Lock, "token %d is released while its work runs", now.Token)
+	if s.w.working[cur.Holder] {
+		s.w.violated("ReleaseAfterWork", g.Lock, "token %d is released while its work runs", cur.Token)
 	}
 	return nil
 }
 
-// tell hints at the end of a lock. Hints get lost like all else.
-func (s *server) tell(lock string) {
-	for watch := range s.hints {
+// notifyWatchers sends release notifications over the faulty network.
+func (s *server) notifyWatchers(lock string) {
+	for watch := range s.watches {
 		if watch.lock != lock {
 			continue
 		}
-		way := watch.roll(hint, lock)
+		delivery := watch.planDelivery(hint, lock)
 		s.w.running.Go(func() {
-			time.Sleep(way.there)
-			watch.awake()
-			if !way.lostThere {
+			time.Sleep(delivery.requestDelay)
+			watch.waitWhileFrozen()
+			if !delivery.requestLost {
 				select {
 				case watch.hint <- struct{}{}:
 				default:
@@ -139,50 +150,50 @@ func (s *server) tell(lock string) {
 	}
 }
 
-// mismatch says why g is not what the server has granted now.
-func mismatch(g piton.Grant, now granted, held bool) error {
+// checkOwner returns a *piton.LostError unless g is the current grant.
+func checkOwner(g piton.Grant, cur grantRecord, held bool) error {
 	lost := &piton.LostError{Lock: g.Lock, Token: g.Token, Holder: g.Holder}
 	switch {
 	case !held:
 		lost.Reason = piton.ReasonExpired
-	case now.Holder != g.Holder:
-		lost.Reason, lost.By = piton.ReasonTaken, now.Token
-	case now.Token != g.Token:
-		lost.Reason, lost.By = piton.ReasonReplaced, now.Token
+	case cur.Holder != g.Holder:
+		lost.Reason, lost.By = piton.ReasonTaken, cur.Token
+	case cur.Token != g.Token:
+		lost.Reason, lost.By = piton.ReasonReplaced, cur.Token
 	default:
 		return nil
 	}
 	return lost
 }
 
-// client is the driver by which one process reaches the server.
+// A client is a process's driver. It implements only piton.Coordinator.
 type client struct{ *process }
 
 func (c client) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	t, _ := ctx.Value(turnKey{}).(*turn)
-	return carry(ctx, c.process, acquire, r.Lock, func() (piton.Grant, error) { return c.w.server.acquire(c.process, t, r) })
+	t, _ := ctx.Value(acquisitionKey{}).(*acquisition)
+	return roundTrip(ctx, c.process, acquire, r.Lock, func() (piton.Grant, error) { return c.w.server.acquire(c.process, t, r) })
 }
 
 func (c client) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-	return carry(ctx, c.process, renew, g.Lock, func() (piton.Grant, error) { return c.renewed(g) })
+	return roundTrip(ctx, c.process, renew, g.Lock, func() (piton.Grant, error) { return c.serveRenewal(g) })
 }
 
-// renewed is a renewal when it has arrived.
-func (c client) renewed(g piton.Grant) (piton.Grant, error) {
-	before, held := c.w.server.present(g.Lock)
+// serveRenewal runs a renewal on the server and checks the result independently.
+func (c client) serveRenewal(g piton.Grant) (piton.Grant, error) {
+	before, held := c.w.server.current(g.Lock)
 	renewed, err := c.w.server.renew(g)
 	if err == nil && (!held || before.Fence != g.Fence) {
-		c.w.violated("RenewOnlyOwn", g.Lock, "token %d is renewed, which is over", g.Token)
+		c.w.violated("RenewOnlyOwn", g.Lock, "token %d was renewed after it ended", g.Token)
 	}
 	return renewed, err
 }
 
 func (c client) Release(ctx context.Context, g piton.Grant) error {
-	_, err := carry(ctx, c.process, release, g.Lock, func() (piton.Grant, error) { return piton.Grant{}, c.w.server.release(c.process, g) })
+	_, err := roundTrip(ctx, c.process, release, g.Lock, func() (piton.Grant, error) { return piton.Grant{}, c.w.server.release(c.process, g) })
 	return err
 }
 
-// watcher is a client that pushes, too.
+// A watcher adds piton.Waiter to a client.
 type watcher struct{ client }
 
 func (c watcher) Watch(ctx context.Context, lock string) (<-chan struct{}, func(), error) {
@@ -190,10 +201,10 @@ func (c watcher) Watch(ctx context.Context, lock string) (<-chan struct{}, func(
 	stop := func() {
 		c.w.mu.Lock()
 		defer c.w.mu.Unlock()
-		delete(c.w.server.hints, watch)
+		delete(c.w.server.watches, watch)
 	}
-	_, err := carry(ctx, c.process, subscribe, lock, func() (int, error) {
-		c.w.server.hints[watch] = true
+	_, err := roundTrip(ctx, c.process, subscribe, lock, func() (int, error) {
+		c.w.server.watches[watch] = true
 		return 0, nil
 	})
 	if err != nil {
@@ -203,7 +214,7 @@ func (c watcher) Watch(ctx context.Context, lock string) (<-chan struct{}, func(
 	return watch.hint, stop, nil
 }
 
-// batcher is a watcher that renews all that is due by one request.
+// A batcher adds piton.BatchRenewer to a watcher.
 type batcher struct{ watcher }
 
 func (c batcher) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.RenewResult {
@@ -214,7 +225,7 @@ func (c batcher) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.R
 		}
 		return results
 	}
-	results, err := carry(ctx, c.process, renew, grants[0].Lock, func() ([]piton.RenewResult, error) { return each(c.renewed), nil })
+	results, err := roundTrip(ctx, c.process, renew, grants[0].Lock, func() ([]piton.RenewResult, error) { return each(c.serveRenewal), nil })
 	if err != nil {
 		return each(func(piton.Grant) (piton.Grant, error) { return piton.Grant{}, err })
 	}

@@ -11,7 +11,7 @@ import (
 
 var errNetwork = errors.New("connection reset by peer")
 
-// process is one program with a Locker of its own, and its way to the servers.
+// A process is a simulated program with its own Locker and network link.
 type process struct {
 	w      *world
 	number int
@@ -19,27 +19,27 @@ type process struct {
 	ttl    time.Duration
 	guards []guard
 
-	// guarded by the world's mutex
-	frozen time.Duration // until then it stands still
-	still  time.Duration // a nanosecond for each that does
-	cut    time.Duration // until then it reaches nobody
-	dead   bool
+	// Guarded by world.mu.
+	frozenUntil      time.Duration
+	wakeOffset       time.Duration // grows by 1 ns per frozen goroutine, so that they wake in order
+	partitionedUntil time.Duration
+	crashed          bool
 }
 
-// carry takes a request to a server, where step is carried out at once, and its answer back.
-// Like many a driver it does not heed its context while it waits. what names the request.
-func carry[T any](ctx context.Context, p *process, what request, lock string, step func() (T, error)) (answer T, err error) {
-	p.awake()
+// roundTrip delivers a request over the faulty network, runs step atomically on the server and
+// delivers the response. Like many real drivers, it ignores ctx once the request is sent.
+func roundTrip[T any](ctx context.Context, p *process, kind messageKind, lock string, step func() (T, error)) (zero T, err error) {
+	p.waitWhileFrozen()
 	if ctx.Err() != nil {
-		return answer, ctx.Err()
+		return zero, ctx.Err()
 	}
 	p.w.mu.Lock()
-	way := p.roll(what, lock)
+	delivery := p.planDelivery(kind, lock)
 	p.w.mu.Unlock()
-	time.Sleep(way.there)
-	if way.lostThere {
-		time.Sleep(way.timeout)
-		return answer, errNetwork
+	time.Sleep(delivery.requestDelay)
+	if delivery.requestLost {
+		time.Sleep(delivery.timeout)
+		return zero, errNetwork
 	}
 	arrive := func() (T, error) {
 		p.w.mu.Lock()
@@ -47,29 +47,28 @@ func carry[T any](ctx context.Context, p *process, what request, lock string, st
 		p.w.Steps++
 		return step()
 	}
-	given, refused := arrive()
-	if way.again > 0 {
+	response, stepErr := arrive()
+	if delivery.duplicateAfter > 0 {
 		p.w.running.Go(func() {
-			time.Sleep(way.again)
-			_, _ = arrive() // nobody waits for this answer
+			time.Sleep(delivery.duplicateAfter)
+			_, _ = arrive() // the duplicate's response is discarded
 		})
 	}
-	if way.back > 0 {
-		time.Sleep(way.back)
+	if delivery.responseDelay > 0 {
+		time.Sleep(delivery.responseDelay)
 	}
-	if way.lostBack {
-		time.Sleep(way.timeout)
-		return answer, errNetwork
+	if delivery.responseLost {
+		time.Sleep(delivery.timeout)
+		return zero, errNetwork
 	}
-	p.awake()
-	return given, refused
+	p.waitWhileFrozen()
+	return response, stepErr
 }
 
-// request is a kind of message.
-type request int
+type messageKind int
 
 const (
-	acquire request = iota
+	acquire messageKind = iota
 	renew
 	release
 	subscribe
@@ -78,59 +77,58 @@ const (
 	transaction
 )
 
-// way is what happens to one request.
-type way struct {
-	there, back         time.Duration
-	lostThere, lostBack bool
-	timeout             time.Duration // after which a loss is noticed
-	again               time.Duration // after which the request arrives once more; 0: never
+// A delivery describes what the network does to one request and its response.
+type delivery struct {
+	requestDelay, responseDelay time.Duration
+	requestLost, responseLost   bool
+	timeout                     time.Duration // time until the client notices a loss
+	duplicateAfter              time.Duration // 0 if the request is not duplicated
 }
 
-// roll decides by the seed, the request and the time alone, since the order of what
-// happens at one time is open. The world's mutex is held.
-func (p *process) roll(what request, lock string) (r way) {
+// planDelivery chooses the delays and faults for a message. It seeds its own generator, because
+// goroutines that run at the same virtual instant have no fixed order. The caller holds world.mu.
+func (p *process) planDelivery(kind messageKind, lock string) (r delivery) {
 	plan, now := p.w.plan, p.w.now()
-	dice := rand.New(rand.NewPCG(plan.Seed, uint64(now)<<20|uint64(p.number)<<12|uint64(what)<<8|uint64(lock[0])))
-	between := func(least, most time.Duration) time.Duration {
-		return least + time.Duration(dice.Int64N(int64(most-least)))
+	rng := rand.New(rand.NewPCG(plan.Seed, uint64(now)<<20|uint64(p.number)<<12|uint64(kind)<<8|uint64(lock[0])))
+	between := func(lo, hi time.Duration) time.Duration {
+		return lo + time.Duration(rng.Int64N(int64(hi-lo)))
 	}
-	late := func() time.Duration { return between(0, between(1, 2*p.ttl)) } // often a little, at times a lot
-	r.there = between(50*time.Microsecond, 2*time.Millisecond)
-	if dice.IntN(4) == 0 {
-		r.back = between(0, p.ttl/5)
+	longDelay := func() time.Duration { return between(0, between(1, 2*p.ttl)) } // skewed toward 0
+	r.requestDelay = between(50*time.Microsecond, 2*time.Millisecond)
+	if rng.IntN(4) == 0 {
+		r.responseDelay = between(0, p.ttl/5)
 	}
-	if dice.IntN(2) == 0 {
+	if rng.IntN(2) == 0 {
 		r.timeout = between(time.Microsecond, 2*p.ttl)
 	}
-	switch kind := dice.IntN(20); {
-	case p.dead:
-		r.lostThere, r.timeout = true, 0
-	case now < p.cut:
-		r.lostThere = true
-	case now >= plan.Time:
-	case kind < 1 && plan.has(Lose):
-		r.lostThere = true
-	case kind < 2 && plan.has(Lose):
-		r.lostBack = true
-	case kind < 4 && plan.has(Late):
-		r.there = late()
-	case kind < 6 && plan.has(Late):
-		r.back = late()
-	case kind < 8 && plan.has(Twice) && what != transaction: // on a connection of its own
-		r.again = between(0, 2*p.ttl)
+	switch roll := rng.IntN(20); {
+	case p.crashed:
+		r.requestLost, r.timeout = true, 0
+	case now < p.partitionedUntil:
+		r.requestLost = true
+	case now >= plan.Time: // no more faults
+	case roll < 1 && plan.has(Drop):
+		r.requestLost = true
+	case roll < 2 && plan.has(Drop):
+		r.responseLost = true
+	case roll < 4 && plan.has(Delay):
+		r.requestDelay = longDelay()
+	case roll < 6 && plan.has(Delay):
+		r.responseDelay = longDelay()
+	case roll < 8 && plan.has(Duplicate) && kind != transaction: // drivers do not resend those
+		r.duplicateAfter = between(0, 2*p.ttl)
 	}
 	return r
 }
 
-// awake returns when the process does not stand still. Who stood still goes on one after
-// the other, always in the same order.
-func (p *process) awake() {
+// waitWhileFrozen blocks until the process is not frozen.
+func (p *process) waitWhileFrozen() {
 	for {
 		p.w.mu.Lock()
-		left := p.frozen - p.w.now()
+		left := p.frozenUntil - p.w.now()
 		if left > 0 {
-			p.still++
-			left += p.still
+			p.wakeOffset++
+			left += p.wakeOffset
 		}
 		p.w.mu.Unlock()
 		if left <= 0 {

@@ -9,48 +9,48 @@ import (
 	"time"
 )
 
-// Fault is something that goes wrong now and then.
+// A Fault is a kind of failure that a simulation can inject.
 type Fault string
 
-// The faults.
+// The supported faults.
 const (
-	Lose   Fault = "lose"   // requests, or their answers, get lost
-	Late   Fault = "late"   // requests and answers take up to twice a lease
-	Twice  Fault = "twice"  // requests arrive a second time, later
-	Cut    Fault = "cut"    // a process reaches no server for a while
-	Freeze Fault = "freeze" // a process stands still for a while, and knows nothing of it
-	Crash  Fault = "crash"  // a process is gone, and another one comes
-	Drift  Fault = "drift"  // the coordinator's clock runs faster or slower by up to 0.9 %
-	Step   Fault = "step"   // the coordinator's clock is set forward or back
-	Forget Fault = "forget" // the coordinator loses its memory
+	Drop      Fault = "drop"      // requests or responses are lost
+	Delay     Fault = "delay"     // requests or responses take up to two TTLs
+	Duplicate Fault = "duplicate" // requests arrive a second time
+	Partition Fault = "partition" // a process temporarily cannot reach any server
+	Freeze    Fault = "freeze"    // a process pauses
+	Crash     Fault = "crash"     // a process dies and is replaced
+	Drift     Fault = "drift"     // the coordinator's clock runs up to 0.9% fast or slow
+	ClockJump Fault = "jump"      // the coordinator's clock jumps forward or back
+	Wipe      Fault = "wipe"      // the coordinator loses its data
 )
 
-// Faults are all of them.
-var Faults = []Fault{Lose, Late, Twice, Cut, Freeze, Crash, Drift, Step, Forget}
+// Faults lists every fault.
+var Faults = []Fault{Drop, Delay, Duplicate, Partition, Freeze, Crash, Drift, ClockJump, Wipe}
 
-// Plan is what one simulation does. It prints itself in the syntax that [ParsePlan] reads.
+// A Plan holds the parameters of one simulation.
 type Plan struct {
 	Seed      uint64
 	Processes int           // 1 to 9
-	Workers   int           // of each process, 1 to 9
+	Workers   int           // per process, 1 to 9
 	Locks     int           // 1 to 9
 	Storages  int           // 1 to 9
-	Lease     time.Duration // the shortest; others last up to twice as long
-	Time      time.Duration
+	TTL       time.Duration // each process uses between one and two times this TTL
+	Time      time.Duration // how long workers run and faults are injected
 	Faults    []Fault
 }
 
-// NewPlan returns the plan of a seed: a few leases of two processes among many faults, since
-// that finds a mistake with the fewest requests. Every hundredth is long, for what shows late.
+// NewPlan derives a plan from seed. Most plans are short, with two processes and many faults,
+// which finds bugs with the fewest requests. One in a hundred is larger and longer.
 func NewPlan(seed uint64) Plan {
-	dice := rand.New(rand.NewPCG(seed, 1))
-	p := Plan{Seed: seed, Processes: 2, Workers: 1 + dice.IntN(2), Locks: 1, Storages: 1 + dice.IntN(2), Lease: time.Second, Time: 5 * time.Second}
+	rng := rand.New(rand.NewPCG(seed, 1))
+	p := Plan{Seed: seed, Processes: 2, Workers: 1 + rng.IntN(2), Locks: 1, Storages: 1 + rng.IntN(2), TTL: time.Second, Time: 5 * time.Second}
 	if seed%100 == 99 {
-		p.Processes, p.Workers, p.Locks = 2+dice.IntN(3), 2, 1+dice.IntN(2)
-		p.Lease, p.Time = time.Duration(2+dice.IntN(8))*time.Second, time.Minute
+		p.Processes, p.Workers, p.Locks = 2+rng.IntN(3), 2, 1+rng.IntN(2)
+		p.TTL, p.Time = time.Duration(2+rng.IntN(8))*time.Second, time.Minute
 	}
 	for _, f := range Faults {
-		if dice.IntN(5) < 2 {
+		if rng.IntN(5) < 2 {
 			p.Faults = append(p.Faults, f)
 		}
 	}
@@ -59,17 +59,17 @@ func NewPlan(seed uint64) Plan {
 
 func (p Plan) has(f Fault) bool { return slices.Contains(p.Faults, f) }
 
-// String is what [ParsePlan] reads.
+// String formats p in the syntax that [ParsePlan] accepts.
 func (p Plan) String() string {
 	var faults []string
 	for _, f := range p.Faults {
 		faults = append(faults, string(f))
 	}
-	return fmt.Sprintf("seed=%d processes=%d workers=%d locks=%d storages=%d lease=%v time=%v faults=%s",
-		p.Seed, p.Processes, p.Workers, p.Locks, p.Storages, p.Lease, p.Time, strings.Join(faults, ","))
+	return fmt.Sprintf("seed=%d processes=%d workers=%d locks=%d storages=%d ttl=%v time=%v faults=%s",
+		p.Seed, p.Processes, p.Workers, p.Locks, p.Storages, p.TTL, p.Time, strings.Join(faults, ","))
 }
 
-// ParsePlan reads a plan. What it does not name is as the seed has it.
+// ParsePlan parses the output of [Plan.String]. Omitted fields are derived from the seed.
 func ParsePlan(text string) (Plan, error) {
 	words := strings.Fields(text)
 	if len(words) == 0 || !strings.HasPrefix(words[0], "seed=") {
@@ -83,45 +83,45 @@ func ParsePlan(text string) (Plan, error) {
 	for _, word := range words[1:] {
 		name, value, _ := strings.Cut(word, "=")
 		number, err := strconv.Atoi(value)
-		few := err == nil && number >= 1 && number <= 9
+		validCount := err == nil && number >= 1 && number <= 9
 		d, err := time.ParseDuration(value)
-		lasts := err == nil && d >= 100*time.Millisecond && d <= time.Hour
+		validDuration := err == nil && d >= 100*time.Millisecond && d <= time.Hour
 		switch {
-		case name == "processes" && few:
+		case name == "processes" && validCount:
 			p.Processes = number
-		case name == "workers" && few:
+		case name == "workers" && validCount:
 			p.Workers = number
-		case name == "locks" && few:
+		case name == "locks" && validCount:
 			p.Locks = number
-		case name == "storages" && few:
+		case name == "storages" && validCount:
 			p.Storages = number
-		case name == "lease" && lasts:
-			p.Lease = d
-		case name == "time" && lasts:
+		case name == "ttl" && validDuration:
+			p.TTL = d
+		case name == "time" && validDuration:
 			p.Time = d
 		case name == "faults":
 			p.Faults = nil
 			for f := range strings.SplitSeq(value, ",") {
 				if f != "" && !slices.Contains(Faults, Fault(f)) {
-					return Plan{}, fmt.Errorf("sim: there is no fault %q; want some of %v", f, Faults)
+					return Plan{}, fmt.Errorf("sim: unknown fault %q; want some of %v", f, Faults)
 				}
 				if f != "" {
 					p.Faults = append(p.Faults, Fault(f))
 				}
 			}
 		default:
-			return Plan{}, fmt.Errorf("sim: %q in the plan; want processes, workers, locks or storages from 1 to 9, lease or time from 100ms to 1h, or faults", word)
+			return Plan{}, fmt.Errorf("sim: %q in the plan; want processes, workers, locks or storages from 1 to 9, ttl or time from 100ms to 1h, or faults", word)
 		}
 	}
 	return p, nil
 }
 
-// Shrink returns the smallest plan that it finds for which broken is still true.
-func (p Plan) Shrink(broken func(Plan) bool) Plan {
+// Shrink greedily reduces p for as long as fails returns true.
+func (p Plan) Shrink(fails func(Plan) bool) Plan {
 	for smaller := true; smaller; {
 		smaller = false
 		for _, q := range p.smaller() {
-			if broken(q) {
+			if fails(q) {
 				p, smaller = q, true
 				break
 			}
@@ -130,7 +130,7 @@ func (p Plan) Shrink(broken func(Plan) bool) Plan {
 	return p
 }
 
-// smaller returns the plans with one thing less.
+// smaller returns the variants of p that have one parameter reduced.
 func (p Plan) smaller() (plans []Plan) {
 	less := func(change func(q *Plan)) {
 		q := p
@@ -140,7 +140,7 @@ func (p Plan) smaller() (plans []Plan) {
 	for i := range p.Faults {
 		less(func(q *Plan) { q.Faults = slices.Delete(slices.Clone(p.Faults), i, i+1) })
 	}
-	if p.Time > p.Lease {
+	if p.Time > p.TTL {
 		less(func(q *Plan) { q.Time = p.Time / 2 })
 		less(func(q *Plan) { q.Time = p.Time * 9 / 10 })
 	}

@@ -8,86 +8,86 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// claim is how long the next in a queue has to ask for the lock that it was granted.
-const claim = 200 * time.Millisecond
+// claimTimeout is how long a waiter has to claim a lock that was offered to it.
+const claimTimeout = 200 * time.Millisecond
 
-// place is a subscription to what a lock's queue tells one holder.
-type place struct {
+// A subscriber is a waiter that has called Turns.
+type subscriber struct {
 	*process
-	looks chan time.Duration
+	retryAfter chan time.Duration
 }
 
-// offer grants a free lock to the first in its queue who can be told, and has the one behind
-// it look when the time to claim is over. It ends at me, who is asking. w.mu is held.
-func (s *server) offer(lock, me string) {
+// offer reserves a free lock for the first reachable waiter, and tells the next one to retry after
+// the claim timeout. If requester comes first, offer dequeues it and leaves the lock free for it.
+func (s *server) offer(lock, requester string) {
 	for len(s.queues[lock]) > 0 {
 		first := s.queues[lock][0]
 		s.queues[lock] = s.queues[lock][1:]
-		if first == me {
+		if first == requester {
 			return
 		}
-		to := s.places[first]
-		if to == nil || to.dead { // its connection is closed
+		sub := s.subscribers[first]
+		if sub == nil || sub.crashed { // its connection is closed
 			continue
 		}
-		f := s.mint(lock, first, 0)
-		s.grants[lock] = granted{Grant: piton.Grant{Fence: f, TTL: claim}, end: s.now() + claim}
-		s.noteGrant(to.process, "offered", f)
-		s.look(lock, first, 0)
-		s.alert(lock, claim+time.Millisecond)
+		f := s.nextFence(lock, first, 0)
+		s.grants[lock] = grantRecord{Grant: piton.Grant{Fence: f, TTL: claimTimeout}, expiresAt: s.now() + claimTimeout}
+		s.recordGrant(sub.process, "offered", f)
+		s.notify(lock, first, 0)
+		s.notifyFirst(lock, claimTimeout+time.Millisecond)
 		return
 	}
 }
 
-// alert has the first in the queue who can be told look after that time.
-func (s *server) alert(lock string, after time.Duration) {
+// notifyFirst tells the first reachable waiter to retry after the given delay.
+func (s *server) notifyFirst(lock string, after time.Duration) {
 	for _, holder := range s.queues[lock] {
-		if to := s.places[holder]; to != nil && !to.dead {
-			s.look(lock, holder, after)
+		if sub := s.subscribers[holder]; sub != nil && !sub.crashed {
+			s.notify(lock, holder, after)
 			return
 		}
 	}
 }
 
-// look tells one who waits when to ask again. That gets lost like all else.
-func (s *server) look(lock, holder string, after time.Duration) {
-	to := s.places[holder]
-	way := to.roll(hint, lock)
+// notify tells a waiter, over the faulty network, to retry after the given delay.
+func (s *server) notify(lock, holder string, after time.Duration) {
+	sub := s.subscribers[holder]
+	delivery := sub.planDelivery(hint, lock)
 	s.w.running.Go(func() {
-		time.Sleep(way.there)
-		to.awake()
-		if way.lostThere {
+		time.Sleep(delivery.requestDelay)
+		sub.waitWhileFrozen()
+		if delivery.requestLost {
 			return
 		}
 		s.w.mu.Lock()
 		defer s.w.mu.Unlock()
 		select {
-		case earlier := <-to.looks:
+		case earlier := <-sub.retryAfter:
 			after = min(after, earlier)
 		default:
 		}
-		to.looks <- after
+		sub.retryAfter <- after
 	})
 }
 
-// leave gives up the place of a holder.
+// leave removes holder from the lock's queue.
 func (s *server) leave(lock, holder string) {
 	at := slices.Index(s.queues[lock], holder)
 	if at < 0 {
 		return
 	}
 	s.queues[lock] = slices.Delete(s.queues[lock], at, at+1)
-	if at == 0 { // it may have been told to look for the others
-		s.alert(lock, max(0, s.grants[lock].end-s.now())+time.Millisecond)
+	if at == 0 { // the new first waiter takes over watching for expiry
+		s.notifyFirst(lock, max(0, s.grants[lock].expiresAt-s.now())+time.Millisecond)
 	}
 }
 
-// queuer is a batcher that waits in the server's queue.
+// A queuer adds piton.Queuer to a batcher.
 type queuer struct{ batcher }
 
 func (c queuer) Queue(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	t, _ := ctx.Value(turnKey{}).(*turn)
-	return carry(ctx, c.process, acquire, r.Lock, func() (piton.Grant, error) {
+	t, _ := ctx.Value(acquisitionKey{}).(*acquisition)
+	return roundTrip(ctx, c.process, acquire, r.Lock, func() (piton.Grant, error) {
 		s := c.w.server
 		g, err := s.acquire(c.process, t, r)
 		if err != nil && !slices.Contains(s.queues[r.Lock], r.Holder) {
@@ -98,19 +98,19 @@ func (c queuer) Queue(ctx context.Context, r piton.Request) (piton.Grant, error)
 }
 
 func (c queuer) Turns(ctx context.Context, lock, holder string) (<-chan time.Duration, func(), error) {
-	to := &place{c.process, make(chan time.Duration, 1)}
+	sub := &subscriber{c.process, make(chan time.Duration, 1)}
 	stop := func() {
 		c.w.mu.Lock()
 		defer c.w.mu.Unlock()
-		delete(c.w.server.places, holder)
+		delete(c.w.server.subscribers, holder)
 	}
-	_, err := carry(ctx, c.process, subscribe, lock, func() (int, error) {
-		c.w.server.places[holder] = to
+	_, err := roundTrip(ctx, c.process, subscribe, lock, func() (int, error) {
+		c.w.server.subscribers[holder] = sub
 		return 0, nil
 	})
 	if err != nil {
 		stop()
 		return nil, nil, err
 	}
-	return to.looks, stop, nil
+	return sub.retryAfter, stop, nil
 }

@@ -12,12 +12,12 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 1000, "how many plans to play")
-	first = flag.Uint64("first", 0, "the seed to begin with")
-	only  = flag.String("plan", "", "play this plan alone, as a failure has printed it, and tell its story with -v")
+	seeds = flag.Uint64("seeds", 1000, "number of plans to run")
+	first = flag.Uint64("first", 0, "first seed")
+	only  = flag.String("plan", "", "run only this plan; add -v to print its trace")
 )
 
-// Whatever fails, every law holds.
+// The guarantees hold under every combination of faults.
 func TestSimulations(t *testing.T) {
 	if *only != "" {
 		p, err := ParsePlan(*only)
@@ -28,16 +28,16 @@ func TestSimulations(t *testing.T) {
 		for _, e := range r.events {
 			t.Log(e)
 		}
-		if r.Law != "" {
-			t.Error(r.Story)
+		if r.Violation != "" {
+			t.Error(r.Trace)
 		}
 		return
 	}
-	var played, steps, writes atomic.Uint64
-	began := time.Now()
+	var runs, steps, writes atomic.Uint64
+	startTime := time.Now()
 	t.Cleanup(func() {
-		n := played.Load()
-		t.Logf("%d plans, %.0f a second; %d requests, %d writes", n, float64(n)/time.Since(began).Seconds(), steps.Load(), writes.Load())
+		n := runs.Load()
+		t.Logf("%d plans, %.0f a second; %d requests, %d writes", n, float64(n)/time.Since(startTime).Seconds(), steps.Load(), writes.Load())
 	})
 	var next atomic.Uint64
 	for range runtime.GOMAXPROCS(0) {
@@ -45,10 +45,10 @@ func TestSimulations(t *testing.T) {
 			t.Parallel()
 			for n := next.Add(1); n <= *seeds; n = next.Add(1) {
 				r := Run(t, NewPlan(*first+n-1))
-				played.Add(1)
+				runs.Add(1)
 				steps.Add(uint64(r.Steps))
 				writes.Add(uint64(r.Writes))
-				if r.Law != "" {
+				if r.Violation != "" {
 					next.Store(*seeds) // one is enough
 					t.Fatal(explain(t, r))
 				}
@@ -57,18 +57,17 @@ func TestSimulations(t *testing.T) {
 	}
 }
 
-// explain makes the plan that has broken a law small, and says how to play it again.
+// explain shrinks a failing plan and returns its trace and the commands to reproduce it.
 func explain(t *testing.T, r Result) string {
 	seed := r.Plan
-	smallest := seed.Shrink(func(p Plan) bool { return Run(t, p).Law == r.Law })
-	if small := Run(t, smallest); small.Law == r.Law {
+	smallest := seed.Shrink(func(p Plan) bool { return Run(t, p).Violation == r.Violation })
+	if small := Run(t, smallest); small.Violation == r.Violation {
 		r = small
 	}
-	return fmt.Sprintf("%s\nplay it again: go test ./internal/sim -v -plan '%v'\nas it was found: go test ./internal/sim -v -plan '%v'", r.Story, r.Plan, seed)
+	return fmt.Sprintf("%s\nreproduce: go test ./internal/sim -v -plan '%v'\noriginal plan: go test ./internal/sim -v -plan '%v'", r.Trace, r.Plan, seed)
 }
 
-// What a failure prints can be given to -plan.
-func TestPlansReadWhatTheyPrint(t *testing.T) {
+func TestPlanStringRoundTrip(t *testing.T) {
 	for seed := range uint64(200) {
 		p := NewPlan(seed)
 		for _, want := range append(p.smaller(), p) {
@@ -82,16 +81,15 @@ func TestPlansReadWhatTheyPrint(t *testing.T) {
 	}
 }
 
-// A plan is played the same way each time, or its seed would tell nothing. Only where two
-// channels are ready at one time does Go itself choose, in one of thousands of plans: then
-// there are several stories, and each comes again.
+// A seed must reproduce its trace. In rare plans a select has two ready channels and Go picks one
+// at random. Such a plan has several possible traces, and each must recur.
 func TestPlansAreRepeatable(t *testing.T) {
 	const plans, mayDiffer, tries = 300, 5, 30
 	differ := 0
 	for seed := range uint64(plans) {
-		first := story(t, seed)
+		first := trace(t, seed)
 		for n := 1; ; n++ {
-			again := story(t, seed)
+			again := trace(t, seed)
 			if slices.Equal(first, again) {
 				break
 			}
@@ -108,8 +106,8 @@ func TestPlansAreRepeatable(t *testing.T) {
 	}
 }
 
-// story is what happens in the plan of a seed, without what is random by design.
-func story(t *testing.T, seed uint64) []event {
+// trace returns the events of a seed's plan, without the random holder IDs.
+func trace(t *testing.T, seed uint64) []event {
 	events := Run(t, NewPlan(seed)).events
 	for i := range events {
 		events[i].fence.Holder, events[i].err = "", nil

@@ -6,22 +6,31 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// storage keeps a number for each lock, and the mark that decides who may write it.
+// A storage holds one counter and one high-water mark per lock.
 type storage struct {
-	w      *world
 	marks  map[string]piton.Fence
 	values map[string]int
 
-	newest map[string]piton.Token // of all that was sealed, whatever the mark says
-	acked  map[string]int         // writes that their holders know of
+	// Used only to check the guarantees.
+	newest map[string]piton.Token // highest token ever sealed
+	acked  map[string]int         // number of acknowledged writes
 }
 
-// same compares the pair: two holders may have one number.
-func same(mark, f piton.Fence) bool { return mark == f }
+func newStorage() *storage {
+	return &storage{
+		marks:  map[string]piton.Fence{},
+		values: map[string]int{},
+		newest: map[string]piton.Token{},
+		acked:  map[string]int{},
+	}
+}
+
+// sameFence compares the holder too, because a token can be issued twice after a data loss.
+func sameFence(mark, f piton.Fence) bool { return mark == f }
 
 func (s *storage) seal(f piton.Fence) error {
 	mark := s.marks[f.Lock]
-	if f.Token > mark.Token || same(mark, f) {
+	if f.Token > mark.Token || sameFence(mark, f) {
 		s.marks[f.Lock] = f
 		return nil
 	}
@@ -30,7 +39,7 @@ func (s *storage) seal(f piton.Fence) error {
 
 func (s *storage) admit(f piton.Fence) error {
 	switch mark := s.marks[f.Lock]; {
-	case same(mark, f):
+	case sameFence(mark, f):
 		return nil
 	case mark.Token < f.Token:
 		return piton.ErrNotSealed
@@ -39,16 +48,16 @@ func (s *storage) admit(f piton.Fence) error {
 	}
 }
 
-// guard is by what one process reaches a storage.
+// A guard is a process's connection to a storage. It implements piton.Guard.
 type guard struct {
 	*process
 	*storage
 }
 
 func (g guard) Seal(ctx context.Context, f piton.Fence) error {
-	_, err := carry(ctx, g.process, seal, f.Lock, func() (int, error) {
+	_, err := roundTrip(ctx, g.process, seal, f.Lock, func() (int, error) {
 		err := g.seal(f)
-		g.process.w.note(g.process, "seals", f, 0, err)
+		g.w.record(g.process, "seals", f, 0, err)
 		if err == nil {
 			g.newest[f.Lock] = max(g.newest[f.Lock], f.Token)
 		}
@@ -57,30 +66,30 @@ func (g guard) Seal(ctx context.Context, f piton.Fence) error {
 	return err
 }
 
-// read is what a holder does first.
+// read returns the lock's counter without checking the fence.
 func (g guard) read(ctx context.Context, f piton.Fence) (int, error) {
-	return carry(ctx, g.process, transaction, f.Lock, func() (int, error) {
-		g.process.w.note(g.process, "reads", f, g.values[f.Lock], nil)
+	return roundTrip(ctx, g.process, transaction, f.Lock, func() (int, error) {
+		g.w.record(g.process, "reads", f, g.values[f.Lock], nil)
 		return g.values[f.Lock], nil
 	})
 }
 
-// write replaces was by one more, in one step with the check of the fence.
-func (g guard) write(ctx context.Context, f piton.Fence, was int) error {
-	w := g.process.w
-	_, err := carry(ctx, g.process, transaction, f.Lock, func() (int, error) {
+// write atomically checks the fence and sets the counter to old+1.
+func (g guard) write(ctx context.Context, f piton.Fence, old int) error {
+	w := g.w
+	_, err := roundTrip(ctx, g.process, transaction, f.Lock, func() (int, error) {
 		err := g.admit(f)
-		w.note(g.process, "writes", f, was+1, err)
+		w.record(g.process, "writes", f, old+1, err)
 		if err != nil {
 			return 0, err
 		}
 		if newest := g.newest[f.Lock]; f.Token < newest {
 			w.violated("StorageDecides", f.Lock, "a write under token %d is accepted after %d was sealed", f.Token, newest)
 		}
-		if now := g.values[f.Lock]; now != was {
-			w.violated("NoReadHole", f.Lock, "the holder of token %d has read %d, and writes %d over %d", f.Token, was, was+1, now)
+		if now := g.values[f.Lock]; now != old {
+			w.violated("NoReadHole", f.Lock, "the holder of token %d has read %d, and writes %d over %d", f.Token, old, old+1, now)
 		}
-		g.values[f.Lock] = was + 1
+		g.values[f.Lock] = old + 1
 		return 0, nil
 	})
 	return err

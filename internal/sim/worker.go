@@ -9,118 +9,121 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// turn is one call of Acquire, TryAcquire or Do. The drivers are shown it by the context.
-type turn struct{ try bool }
+// An acquisition identifies one call to Acquire, TryAcquire or Do. It travels in the context, so
+// the server can detect a call that is blocked by its own earlier attempt.
+type acquisition struct{ try bool }
 
-type turnKey struct{}
+type acquisitionKey struct{}
 
-// worker is one goroutine of a process, with chances of its own.
+// A worker is one goroutine of a process.
 type worker struct {
 	*process
-	dice *rand.Rand
+	rng *rand.Rand
 }
 
-// upTo returns a time from 0 to d.
-func (p *worker) upTo(d time.Duration) time.Duration { return time.Duration(p.dice.Int64N(int64(d))) }
+// upTo returns a random duration in [0, d).
+func (p *worker) upTo(d time.Duration) time.Duration { return time.Duration(p.rng.Int64N(int64(d))) }
 
-// pause is work that takes up to d, whatever its context says.
+// pause simulates work that takes up to d and ignores cancellation.
 func (p *worker) pause(d time.Duration) {
 	time.Sleep(p.upTo(d))
-	p.awake()
+	p.waitWhileFrozen()
 }
 
-func (p *process) over() bool {
+func (p *process) shouldStop() bool {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	return p.dead || p.w.now() >= p.w.plan.Time
+	return p.crashed || p.w.now() >= p.w.plan.Time
 }
 
-// work takes one turn after the other.
-func (p *worker) work() {
-	for p.pause(p.w.plan.Lease); !p.over(); p.pause(p.w.plan.Lease) {
-		p.turn()
+// run acquires locks repeatedly until the process crashes or the plan ends.
+func (p *worker) run() {
+	for p.pause(p.w.plan.TTL); !p.shouldStop(); p.pause(p.w.plan.TTL) {
+		p.lockOnce()
 	}
 }
 
-func (p *worker) turn() {
-	t := &turn{try: p.dice.IntN(4) == 0}
+// lockOnce works under a random lock, using TryAcquire, Acquire or Do with a random timeout.
+func (p *worker) lockOnce() {
+	t := &acquisition{try: p.rng.IntN(4) == 0}
 	limit := p.upTo(4 * p.ttl)
-	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), turnKey{}, t), limit)
+	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), acquisitionKey{}, t), limit)
 	defer cancel()
-	lock := lockName(p.dice.IntN(p.w.plan.Locks))
-	if !t.try && p.dice.IntN(2) == 0 {
+	lock := lockName(p.rng.IntN(p.w.plan.Locks))
+	if !t.try && p.rng.IntN(2) == 0 {
 		err := p.locker.Do(ctx, lock, func(ctx context.Context, lease *piton.Lease) error {
-			p.hold(ctx, lease)
+			p.work(ctx, lease)
 			return nil
 		})
-		p.usual(lock, err)
+		p.checkError(lock, err)
 		return
 	}
-	asked := p.w.now()
-	take := p.locker.Acquire
+	start := p.w.now()
+	acquireFunc := p.locker.Acquire
 	if t.try {
-		take = p.locker.TryAcquire
+		acquireFunc = p.locker.TryAcquire
 	}
-	lease, err := take(ctx, lock)
-	if late := p.w.now() - asked - limit; late > 50*time.Millisecond {
-		p.violated("returns in time", lock, "Acquire returned %v after its context had ended", late)
+	lease, err := acquireFunc(ctx, lock)
+	if late := p.w.now() - start - limit; late > 50*time.Millisecond {
+		p.violated("PromptCancellation", lock, "Acquire returned %v after its deadline", late)
 	}
 	if err != nil {
-		p.usual(lock, err)
+		p.checkError(lock, err)
 		return
 	}
-	p.hold(lease.Context(), lease)
-	if p.dice.IntN(4) == 0 {
-		p.pause(5 * p.ttl) // its user forgets it for a while
+	p.work(lease.Context(), lease)
+	if p.rng.IntN(4) == 0 {
+		p.pause(5 * p.ttl) // release long after the work
 	}
 	releasing, stop := context.WithTimeout(context.Background(), p.upTo(p.ttl))
 	defer stop()
-	p.usual(lock, lease.Release(releasing))
+	p.checkError(lock, lease.Release(releasing))
 }
 
-// usual demands that an error is one of those that the documentation names.
-func (p *process) usual(lock string, err error) {
+// checkError checks that err is nil or one of the documented errors.
+func (p *process) checkError(lock string, err error) {
 	for _, known := range []error{piton.ErrHeld, piton.ErrLost, piton.ErrStale, piton.ErrUnavailable, piton.ErrUnknown, context.DeadlineExceeded, errNetwork} {
 		if errors.Is(err, known) {
 			return
 		}
 	}
 	if err != nil {
-		p.violated("errors", lock, "%v", err)
+		p.violated("DocumentedErrors", lock, "%v", err)
 	}
 }
 
-func (p *process) violated(law, lock, format string, args ...any) {
+func (p *process) violated(guarantee, lock, format string, args ...any) {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	p.w.violated(law, lock, format, args...)
+	p.w.violated(guarantee, lock, format, args...)
 }
 
-// hold adds to numbers in the storages, with pauses in which a lease may end. It looks
-// at nothing but the storages' answers.
-func (p *worker) hold(ctx context.Context, lease *piton.Lease) {
+// work increments counters with a pause between each read and write. It deliberately ignores
+// cancellation, so only the storage can stop a stale write.
+func (p *worker) work(ctx context.Context, lease *piton.Lease) {
 	f := lease.Fence()
-	p.handedOut(lease)
+	p.beginWork(lease)
 	defer func() {
 		p.w.mu.Lock()
 		defer p.w.mu.Unlock()
 		delete(p.w.working, f.Holder)
 	}()
-	for range p.dice.IntN(4) {
-		g := p.guards[p.dice.IntN(len(p.guards))]
-		was, err := g.read(context.WithoutCancel(ctx), f)
+	for range p.rng.IntN(4) {
+		g := p.guards[p.rng.IntN(len(p.guards))]
+		old, err := g.read(context.WithoutCancel(ctx), f)
 		if err != nil {
 			return
 		}
 		p.pause(p.ttl)
 		lost := context.Cause(lease.Context())
-		err = g.write(context.WithoutCancel(ctx), f, was)
-		now := lease.Err()
+		err = g.write(context.WithoutCancel(ctx), f, old)
+		leaseErr := lease.Err()
+		rejected := errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed)
 		switch {
-		case lost != nil && now != lost:
-			p.violated("LostIsFinal", f.Lock, "token %d was lost (%v), and is %v now", f.Token, lost, now)
-		case (errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed)) && now == nil && !p.excused(f, err):
-			p.violated("StorageDecides", f.Lock, "the rightful holder of token %d is refused: %v", f.Token, err)
+		case lost != nil && leaseErr != lost:
+			p.violated("LostIsFinal", f.Lock, "token %d was lost (%v), but Err is now %v", f.Token, lost, leaseErr)
+		case rejected && leaseErr == nil && !p.isRejectionExpected(f, err):
+			p.violated("StorageDecides", f.Lock, "valid token %d was rejected: %v", f.Token, err)
 		}
 		if err != nil {
 			return
@@ -131,29 +134,30 @@ func (p *worker) hold(ctx context.Context, lease *piton.Lease) {
 	}
 }
 
-// handedOut demands that every storage knows the fence of a lease.
-func (p *process) handedOut(lease *piton.Lease) {
+// beginWork registers a new lease, may inject a fault, and checks that every storage is sealed.
+func (p *process) beginWork(lease *piton.Lease) {
 	f := lease.Fence()
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	p.w.note(p, "has", f, 0, nil)
+	p.w.record(p, "acquired", f, 0, nil)
 	p.w.working[f.Holder] = true
-	if p.w.dice.IntN(2) == 0 {
-		p.w.strike(p)
+	if p.w.rng.IntN(2) == 0 {
+		p.w.injectFault(p)
 	}
 	for _, s := range p.w.storages {
 		if mark := s.marks[f.Lock]; mark != f && mark.Token <= f.Token {
-			p.w.violated("SealedBeforeUse", f.Lock, "a lease with token %d is handed out, and a storage's mark is %d", f.Token, mark.Token)
+			p.w.violated("SealedBeforeUse", f.Lock, "acquired token %d, but a high-water mark is %d", f.Token, mark.Token)
 		}
 	}
 	p.w.leases[f.Lock] = append(p.w.leases[f.Lock], lease)
 }
 
-// excused tells whether a rightful holder may be refused: the server was disturbed since it
-// granted f, or since it granted what refuses it, a seal that was on its way meanwhile.
-func (p *process) excused(f piton.Fence, err error) bool {
+// isRejectionExpected reports whether storage may reject a lease that still looks valid. It may if
+// the server lost data or its clock jumped after it granted either f or the high-water mark.
+func (p *process) isRejectionExpected(f piton.Fence, err error) bool {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	var stale *piton.StaleError
-	return p.w.since[f.Holder] <= p.w.disturbed || errors.As(err, &stale) && p.w.since[stale.Mark.Holder] <= p.w.disturbed
+	predatesFault := func(f piton.Fence) bool { return p.w.firstGranted[f.Holder] <= p.w.disturbedAt }
+	stale, ok := errors.AsType[*piton.StaleError](err)
+	return predatesFault(f) || ok && predatesFault(stale.Mark)
 }

@@ -1,12 +1,12 @@
-// Package sim runs Piton's own Locker in virtual time, among a coordinator, storages
-// and a network that are simulated and fail as a [Plan] wants it, and checks the laws
-// at each step. What a seed finds can be played again:
+// Package sim tests the real Locker in virtual time against a simulated coordinator, storage and
+// network. It injects the faults of a [Plan] and checks Piton's guarantees at every step. Runs are
+// seeded, so failures can be reproduced:
 //
 //	go test ./internal/sim -seeds 10000
-//	go test ./internal/sim -plan 'seed=7 faults=late,freeze' -v
+//	go test ./internal/sim -plan 'seed=7 faults=delay,freeze' -v
 //
-// The simulated parts do what the contract asks of drivers and guards, in the fewest
-// lines; locktest and guardtest hold the real ones to it.
+// The simulated parts are minimal implementations of the Coordinator and Guard contracts.
+// Packages locktest and guardtest check the real drivers against the same contracts.
 package sim
 
 import (
@@ -23,48 +23,48 @@ import (
 	"github.com/pitonlock/piton/internal/clock"
 )
 
-// Result is what a simulation has shown.
+// A Result is the outcome of one simulation.
 type Result struct {
-	Plan   Plan
-	Law    string // the first that was broken; "" when all held
-	Story  string // how that came
-	Steps  int    // requests that reached a server
-	Writes int    // that were accepted
-	events []event
+	Plan      Plan
+	Violation string // name of the first guarantee violated, or ""
+	Trace     string // the violation and the events that led to it
+	Steps     int    // requests that reached a server
+	Writes    int    // writes that storage accepted
+	events    []event
 }
 
-// world is everything in one simulation. mu guards it all, so that each step of a
-// server is atomic.
+// A world is the state of one simulation. Its mutex also guards the server, the storages and the
+// processes, which makes each server step atomic.
 type world struct {
-	plan    Plan
-	began   time.Time
-	running sync.WaitGroup
+	plan      Plan
+	startTime time.Time
+	running   sync.WaitGroup
 
-	mu        sync.Mutex
-	dice      *rand.Rand
-	server    *server
-	storages  []*storage
-	processes []*process // with those that have crashed
-	disturbed time.Duration
-	tokens    map[string]piton.Token    // the newest of each lock since the server forgot
-	leases    map[string][]*piton.Lease // handed out
-	since     map[string]time.Duration  // by holder: when it was first granted the lock
-	working   map[string]bool           // by holder
+	mu           sync.Mutex
+	rng          *rand.Rand
+	server       *server
+	storages     []*storage
+	processes    []*process                // including crashed ones
+	disturbedAt  time.Duration             // the server's latest data loss or clock jump, or -1
+	tokens       map[string]piton.Token    // by lock: highest token since the latest data loss
+	leases       map[string][]*piton.Lease // by lock: leases returned to workers
+	firstGranted map[string]time.Duration  // by holder
+	working      map[string]bool           // by holder: in the critical section
 	Result
 }
 
-// event is one line of the story.
+// An event is one line of the trace.
 type event struct {
 	at      time.Duration
 	process int
-	what    string
+	action  string
 	fence   piton.Fence
 	value   int
 	err     error
 }
 
 func (e event) String() string {
-	s := fmt.Sprintf("%10s  process %d  %-9s", e.at.Round(10*time.Microsecond), e.process, e.what)
+	s := fmt.Sprintf("%10s  process %d  %-9s", e.at.Round(10*time.Microsecond), e.process, e.action)
 	if e.fence.Lock != "" {
 		s += fmt.Sprintf(" %s, token %d", e.fence.Lock, e.fence.Token)
 	}
@@ -77,46 +77,58 @@ func (e event) String() string {
 	return s
 }
 
-// Run plays a plan.
+func newWorld(p Plan) *world {
+	w := &world{
+		plan:         p,
+		startTime:    time.Now(),
+		rng:          rand.New(rand.NewPCG(p.Seed, 2)),
+		disturbedAt:  -1,
+		tokens:       map[string]piton.Token{},
+		leases:       map[string][]*piton.Lease{},
+		firstGranted: map[string]time.Duration{},
+		working:      map[string]bool{},
+		Result:       Result{Plan: p},
+	}
+	w.server = newServer(w)
+	if p.has(Drift) {
+		w.server.rate += (w.rng.Float64()*2 - 1) * 0.009
+	}
+	for range p.Storages {
+		w.storages = append(w.storages, newStorage())
+	}
+	return w
+}
+
+// Run simulates a plan in a synctest bubble.
 func Run(t *testing.T, p Plan) (r Result) {
 	clock.Repeatable()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{
-			plan: p, Result: Result{Plan: p}, began: time.Now(), dice: rand.New(rand.NewPCG(p.Seed, 2)), disturbed: -1,
-			tokens: map[string]piton.Token{}, leases: map[string][]*piton.Lease{}, since: map[string]time.Duration{}, working: map[string]bool{},
-		}
-		w.server = &server{w: w, rate: 1, last: map[string]piton.Token{}, grants: map[string]granted{}, hints: map[*watch]bool{}, queues: map[string][]string{}, places: map[string]*place{}}
-		if p.has(Drift) {
-			w.server.rate += (w.dice.Float64()*2 - 1) * 0.009
-		}
-		for range p.Storages {
-			w.storages = append(w.storages, &storage{w: w, marks: map[string]piton.Fence{}, values: map[string]int{}, newest: map[string]piton.Token{}, acked: map[string]int{}})
-		}
+		w := newWorld(p)
 		for range p.Processes {
-			w.start()
+			w.startProcess()
 		}
-		w.running.Go(w.trouble)
+		w.running.Go(w.injectFaults)
 		w.running.Wait()
-		w.end()
-		r = w.sum()
+		w.checkProgress()
+		r = w.checkFinalState()
 	})
 	return r
 }
 
-func (w *world) now() time.Duration { return time.Since(w.began) }
+func (w *world) now() time.Duration { return time.Since(w.startTime) }
 
-// note adds a line to the story. w.mu is held.
-func (w *world) note(p *process, what string, f piton.Fence, value int, err error) {
-	w.events = append(w.events, event{w.now(), p.number, what, f, value, err})
+// record appends an event to the trace. The caller holds w.mu.
+func (w *world) record(p *process, action string, f piton.Fence, value int, err error) {
+	w.events = append(w.events, event{w.now(), p.number, action, f, value, err})
 }
 
-// violated says that a law does not hold. w.mu is held.
-func (w *world) violated(law, lock, format string, args ...any) {
-	if w.Law != "" {
-		return // what comes after the first may come of it
+// violated records a violation along with the lock's most recent events. The caller holds w.mu.
+func (w *world) violated(guarantee, lock, format string, args ...any) {
+	if w.Violation != "" {
+		return // later violations may be consequences of the first
 	}
-	var story strings.Builder
-	fmt.Fprintf(&story, "%s is broken after %v: %s\n", law, w.now(), fmt.Sprintf(format, args...))
+	var trace strings.Builder
+	fmt.Fprintf(&trace, "%s violated after %v: %s\n", guarantee, w.now(), fmt.Sprintf(format, args...))
 	var lines []event
 	for _, e := range w.events {
 		if e.fence.Lock == lock || e.fence.Lock == "" {
@@ -124,24 +136,25 @@ func (w *world) violated(law, lock, format string, args ...any) {
 		}
 	}
 	for _, e := range lines[max(0, len(lines)-25):] {
-		fmt.Fprintln(&story, e)
+		fmt.Fprintln(&trace, e)
 	}
-	w.Law, w.Story = law, story.String()
+	w.Violation, w.Trace = guarantee, trace.String()
 }
 
-// start adds a process with its workers. w.mu is held, or nobody else runs yet.
-func (w *world) start() {
+// startProcess starts a process whose driver implements a random set of optional interfaces.
+// Once the simulation is running, the caller must hold w.mu.
+func (w *world) startProcess() {
 	p := &process{w: w, number: len(w.processes) + 1}
-	p.ttl = w.plan.Lease * time.Duration(2+w.dice.IntN(3)) / 2
+	p.ttl = w.plan.TTL * time.Duration(2+w.rng.IntN(3)) / 2
 	var guards []piton.Guard
 	for _, s := range w.storages {
 		p.guards = append(p.guards, guard{p, s})
 		guards = append(guards, guard{p, s})
 	}
 	var driver piton.Coordinator
-	switch w.dice.IntN(8) {
+	switch w.rng.IntN(8) {
 	case 0:
-		driver = client{p} // who waits polls
+		driver = client{p} // waiters poll
 	case 1, 2, 3:
 		driver = watcher{client{p}}
 	case 4:
@@ -156,106 +169,107 @@ func (w *world) start() {
 	p.locker = locker
 	w.processes = append(w.processes, p)
 	for n := range w.plan.Workers {
-		w.running.Go((&worker{p, rand.New(rand.NewPCG(w.plan.Seed, uint64(100*p.number+n)))}).work)
+		w.running.Go((&worker{p, rand.New(rand.NewPCG(w.plan.Seed, uint64(100*p.number+n)))}).run)
 	}
 }
 
-// trouble strikes now and then, whatever goes on. Other faults come when a lease has been
-// handed out, which is when they do the most.
-func (w *world) trouble() {
+// injectFaults injects faults at random times. beginWork injects more right after an acquisition,
+// when they do the most harm.
+func (w *world) injectFaults() {
 	for {
 		w.mu.Lock()
-		d := time.Duration(w.dice.Int64N(int64(w.plan.Time / 2)))
+		d := time.Duration(w.rng.Int64N(int64(w.plan.Time / 2)))
 		w.mu.Unlock()
 		time.Sleep(d)
 		if w.now() >= w.plan.Time {
 			return
 		}
 		w.mu.Lock()
-		w.strike(w.processes[w.dice.IntN(len(w.processes))])
+		w.injectFault(w.processes[w.rng.IntN(len(w.processes))])
 		w.mu.Unlock()
 	}
 }
 
-// strike does one of the plan's faults to p, or to the server. w.mu is held.
-func (w *world) strike(p *process) {
+// injectFault applies one of the plan's faults to p or the server. The caller holds w.mu.
+func (w *world) injectFault(p *process) {
 	if len(w.plan.Faults) == 0 || w.now() >= w.plan.Time {
 		return
 	}
-	until := w.now() + time.Duration(w.dice.Int64N(int64(3*p.ttl)))
-	fault := w.plan.Faults[w.dice.IntN(len(w.plan.Faults))]
+	until := w.now() + time.Duration(w.rng.Int64N(int64(3*p.ttl)))
+	fault := w.plan.Faults[w.rng.IntN(len(w.plan.Faults))]
 	switch fault {
-	case Cut:
-		p.cut = until
+	case Partition:
+		p.partitionedUntil = until
 	case Freeze:
-		p.frozen = until
+		p.frozenUntil = until
 	case Crash:
-		if p.dead {
+		if p.crashed {
 			return
 		}
-		p.dead = true
-		w.start()
-	case Step:
-		w.server.ahead = time.Duration(w.dice.Int64N(int64(4 * w.plan.Lease)))
-		w.disturbed = w.now()
-	case Forget:
+		p.crashed = true
+		w.startProcess()
+	case ClockJump:
+		w.server.offset = time.Duration(w.rng.Int64N(int64(4 * w.plan.TTL)))
+		w.disturbedAt = w.now()
+	case Wipe:
 		clear(w.server.grants)
 		clear(w.server.last)
 		clear(w.server.queues)
 		clear(w.tokens)
-		w.disturbed = w.now()
-	default: // happens to single requests
+		w.disturbedAt = w.now()
+	default: // applied per request by planDelivery, or for the whole run
 		return
 	}
-	w.note(p, string(fault), piton.Fence{}, 0, nil)
+	w.record(p, string(fault), piton.Fence{}, 0, nil)
 }
 
-// alone demands that the context of whoever had a lease on the lock has ended, now that
-// another holder is granted it, unless the server has forgotten or its clock was set.
-func (w *world) alone(f piton.Fence) {
-	still := w.leases[f.Lock][:0]
+// checkExclusive checks that all other leases on the lock were canceled before f was granted.
+// Leases that predate a data loss or clock jump on the server are exempt.
+func (w *world) checkExclusive(f piton.Fence) {
+	live := w.leases[f.Lock][:0]
 	for _, l := range w.leases[f.Lock] {
 		if l.Context().Err() != nil {
 			continue
 		}
-		still = append(still, l)
-		if l.Fence().Holder != f.Holder && w.since[l.Fence().Holder] > w.disturbed {
-			w.violated("LostBeforeExpired", f.Lock, "token %d is granted while the lease with token %d is trusted, for %v more", f.Token, l.Token(), time.Until(l.Until()))
+		live = append(live, l)
+		if l.Fence().Holder != f.Holder && w.firstGranted[l.Fence().Holder] > w.disturbedAt {
+			w.violated("LostBeforeExpired", f.Lock, "token %d granted while token %d is valid for another %v", f.Token, l.Token(), time.Until(l.Until()))
 		}
 	}
-	w.leases[f.Lock] = still
+	w.leases[f.Lock] = live
 }
 
-// settled is when whatever was under way has arrived, and the leases that it may have
-// begun are over, also by a clock that was set back: each takes up to four of the shortest.
-func (p Plan) settled() time.Duration { return 12*p.Lease + 10*time.Second }
+// settleTime is long enough for every delayed request to arrive and for any grant it creates to
+// expire, even if the clock jumps back. Each of the three takes at most four times p.TTL.
+func (p Plan) settleTime() time.Duration { return 12*p.TTL + 10*time.Second }
 
-// end demands that everybody gets every lock when all trouble is over.
-func (w *world) end() {
+// checkProgress checks that, once the faults stop, every live process can acquire every lock and
+// every Locker closes.
+func (w *world) checkProgress() {
 	for _, p := range w.processes {
-		p.awake()
-		time.Sleep(p.cut - w.now())
+		p.waitWhileFrozen()
+		time.Sleep(p.partitionedUntil - w.now())
 		for n := range w.plan.Locks {
-			if p.dead {
+			if p.crashed {
 				break
 			}
-			if err := p.takeOnce(lockName(n)); err != nil {
-				p.violated("progress", lockName(n), "process %d, when all trouble is over: %v", p.number, err)
+			if err := p.acquireAndRelease(lockName(n)); err != nil {
+				p.violated("Progress", lockName(n), "process %d, after the last fault: %v", p.number, err)
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), w.plan.settled())
+	ctx, cancel := context.WithTimeout(context.Background(), w.plan.settleTime())
 	defer cancel()
 	for _, p := range w.processes {
 		if err := p.locker.Close(ctx); err != nil {
 			p.violated("NothingLeft", "", "%v", err)
 		}
 	}
-	time.Sleep(w.plan.settled())
+	time.Sleep(w.plan.settleTime())
 }
 
-func (p *process) takeOnce(lock string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), p.w.plan.settled())
+func (p *process) acquireAndRelease(lock string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), p.w.plan.settleTime())
 	defer cancel()
 	lease, err := p.locker.Acquire(ctx, lock)
 	if err != nil {
@@ -264,12 +278,12 @@ func (p *process) takeOnce(lock string) error {
 	return lease.Release(context.Background())
 }
 
-// sum demands that nothing is left, and that the storages have all that was acknowledged.
-func (w *world) sum() Result {
+// checkFinalState checks that no lock is still held and no acknowledged write is missing.
+func (w *world) checkFinalState() Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for lock := range w.server.grants {
-		if g, held := w.server.present(lock); held {
+		if g, held := w.server.current(lock); held {
 			w.violated("NothingLeft", lock, "token %d is still held", g.Token)
 		}
 	}
