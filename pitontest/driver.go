@@ -8,31 +8,31 @@ import (
 	"strings"
 )
 
-// connector makes connections whose every call is one of a session.
+// A connector wraps a database/sql driver and gives each connection a Session.
 type connector struct {
-	driver.Connector // of the real driver, which Driver returns, too
-	env              *Env
-	file             bool // the database is one of SQLite
+	driver.Connector
+	env      *Env
+	isSQLite bool
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	real, err := c.Connector.Connect(ctx)
+	inner, err := c.Connector.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	end := func() { _ = real.Close() }
-	if e, ok := real.(driver.ExecerContext); ok && c.file {
-		// SQLite keeps a closed connection, with its locks, as long as that has statements; and
-		// drivers fail badly that are asked to close these afterwards.
-		end = func() { _, _ = e.ExecContext(context.Background(), "ROLLBACK", nil) }
+	disconnect := func() { _ = inner.Close() }
+	if e, ok := inner.(driver.ExecerContext); ok && c.isSQLite {
+		// Roll back instead. A closed SQLite connection keeps its locks while it has prepared
+		// statements, and drivers cannot safely close those afterward.
+		disconnect = func() { _, _ = e.ExecContext(context.Background(), "ROLLBACK", nil) }
 	}
-	session := c.env.Session(end)
-	session.file = c.file
-	return &conn{Conn: real, session: session}, nil
+	session := c.env.Session(disconnect)
+	session.isSQLite = c.isSQLite
+	return &conn{Conn: inner, session: session}, nil
 }
 
-// connectorOf is what sql.Open makes of a driver's name and a DSN.
-func connectorOf(name, dsn string) (driver.Connector, error) {
+// openConnector returns the connector that sql.Open would use.
+func openConnector(name, dsn string) (driver.Connector, error) {
 	db, err := sql.Open(name, dsn)
 	if err != nil {
 		return nil, err
@@ -55,48 +55,48 @@ type plainConnector struct {
 func (c plainConnector) Connect(context.Context) (driver.Conn, error) { return c.driver.Open(c.dsn) }
 func (c plainConnector) Driver() driver.Driver                        { return c.driver }
 
-// conn passes everything on. What the real connection does not implement is left to
-// database/sql, as its driver package describes it.
+// A conn reports each request to its session and forwards it. If the wrapped connection lacks an
+// optional interface, conn falls back to the default behavior of database/sql.
 type conn struct {
 	driver.Conn
 	session *Session
 }
 
 func (c *conn) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
-	var real driver.Stmt
+	var inner driver.Stmt
 	var err error
 	if p, ok := c.Conn.(driver.ConnPrepareContext); ok {
-		real, err = p.PrepareContext(ctx, query)
+		inner, err = p.PrepareContext(ctx, query)
 	} else {
-		real, err = c.Conn.Prepare(query)
+		inner, err = c.Conn.Prepare(query)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &stmt{Stmt: real, conn: c, query: query}, nil
+	return &stmt{Stmt: inner, conn: c, query: query}, nil
 }
 
 func (c *conn) Prepare(query string) (driver.Stmt, error) {
 	return c.PrepareContext(context.Background(), query)
 }
 
-func (c *conn) BeginTx(ctx context.Context, opts driver.TxOptions) (real driver.Tx, err error) {
+func (c *conn) BeginTx(ctx context.Context, opts driver.TxOptions) (inner driver.Tx, err error) {
 	if err := c.session.Before("BEGIN"); err != nil {
 		return nil, err
 	}
 	if b, ok := c.Conn.(driver.ConnBeginTx); ok {
-		real, err = b.BeginTx(ctx, opts)
+		inner, err = b.BeginTx(ctx, opts)
 	} else if opts != (driver.TxOptions{}) {
-		err = errors.New("pitontest: the driver knows no isolation levels")
+		err = errors.New("pitontest: the driver does not support transaction options")
 	} else {
-		//lint:ignore SA1019 for drivers that have nothing newer
-		real, err = c.Conn.Begin()
+		//lint:ignore SA1019 fallback for legacy drivers
+		inner, err = c.Conn.Begin()
 	}
 	c.session.After("BEGIN", 0, err)
 	if err != nil {
 		return nil, err
 	}
-	return &tx{real, c.session}, nil
+	return &tx{inner, c.session}, nil
 }
 
 func (c *conn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
@@ -112,12 +112,12 @@ func (c *conn) exec(query string, run func() (driver.Result, error)) (driver.Res
 		return nil, err
 	}
 	result, err := run()
-	if c.session.left(err) {
+	if c.session.wasSkipped(err) {
 		return nil, err
 	}
 	written := int64(1)
 	if err == nil {
-		if n, unknown := result.RowsAffected(); unknown == nil {
+		if n, countErr := result.RowsAffected(); countErr == nil {
 			written = n
 		}
 	}
@@ -133,21 +133,21 @@ func (c *conn) QueryContext(ctx context.Context, query string, args []driver.Nam
 	return c.query(query, func() (driver.Rows, error) { return q.QueryContext(ctx, query, args) })
 }
 
-// query takes rows that a write returns for rows that it wrote.
+// query runs a query. With a RETURNING clause, the rows returned count as rows written.
 func (c *conn) query(query string, run func() (driver.Rows, error)) (driver.Rows, error) {
 	if err := c.session.Before(query); err != nil {
 		return nil, err
 	}
 	rows, err := run()
-	if c.session.left(err) {
+	if c.session.wasSkipped(err) {
 		return nil, err
 	}
 	if err != nil || !strings.Contains(strings.ToUpper(query), "RETURNING") {
 		c.session.After(query, 0, err)
 		return rows, err
 	}
-	c.session.holder.returned()
-	return &returned{Rows: rows, session: c.session, query: query}, nil
+	c.session.holder.endCall()
+	return &returningRows{Rows: rows, session: c.session, query: query}, nil
 }
 
 func (c *conn) Ping(ctx context.Context) error {
@@ -185,12 +185,12 @@ func (t *tx) Commit() error { return t.end("COMMIT", t.Tx.Commit) }
 
 func (t *tx) Rollback() error { return t.end("ROLLBACK", t.Tx.Rollback) }
 
-func (t *tx) end(how string, f func() error) error {
-	if err := t.session.Before(how); err != nil {
+func (t *tx) end(statement string, f func() error) error {
+	if err := t.session.Before(statement); err != nil {
 		return err
 	}
 	err := f()
-	t.session.After(how, 0, err)
+	t.session.After(statement, 0, err)
 	return err
 }
 
@@ -205,7 +205,7 @@ func (s *stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (drive
 		if e, ok := s.Stmt.(driver.StmtExecContext); ok {
 			return e.ExecContext(ctx, args)
 		}
-		//lint:ignore SA1019 for drivers that have nothing newer
+		//lint:ignore SA1019 fallback for legacy drivers
 		return s.Stmt.Exec(values(args))
 	})
 }
@@ -215,7 +215,7 @@ func (s *stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driv
 		if q, ok := s.Stmt.(driver.StmtQueryContext); ok {
 			return q.QueryContext(ctx, args)
 		}
-		//lint:ignore SA1019 for drivers that have nothing newer
+		//lint:ignore SA1019 fallback for legacy drivers
 		return s.Stmt.Query(values(args))
 	})
 }
@@ -235,16 +235,16 @@ func values(args []driver.NamedValue) []driver.Value {
 	return list
 }
 
-// returned are the rows of a write with RETURNING.
-type returned struct {
+// returningRows counts the rows of a RETURNING statement and reports them when closed.
+type returningRows struct {
 	driver.Rows
-	session *Session
-	query   string
-	written int64
-	told    bool
+	session  *Session
+	query    string
+	written  int64
+	reported bool
 }
 
-func (r *returned) Next(dest []driver.Value) error {
+func (r *returningRows) Next(dest []driver.Value) error {
 	err := r.Rows.Next(dest)
 	if err == nil {
 		r.written++
@@ -252,10 +252,10 @@ func (r *returned) Next(dest []driver.Value) error {
 	return err
 }
 
-func (r *returned) Close() error {
+func (r *returningRows) Close() error {
 	err := r.Rows.Close()
-	if !r.told {
-		r.told = true
+	if !r.reported {
+		r.reported = true
 		r.session.After(r.query, r.written, err)
 	}
 	return err

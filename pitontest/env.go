@@ -11,7 +11,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// Env is what one holder's critical section works with, instead of the program's own.
+// An Env provides the dependencies of a critical section. Each holder gets its own.
 type Env struct {
 	ctx    context.Context
 	holder *holder
@@ -20,28 +20,27 @@ type Env struct {
 	guard  *sqlguard.Guard
 	db     *sql.DB
 
-	returned bool // the section, and not by t.Fatal; to be read when it has ended
+	returned bool // the section returned normally; read it only after the section has ended
 }
 
-// open makes the environment of a holder on the storage that source names.
-func (x *explorer) open(ctx context.Context, source source, memory *memlock.Coordinator, h *holder) (*Env, error) {
-	real, err := connectorOf(source.driver, source.dsn)
+func (x *explorer) newEnv(ctx context.Context, source source, locks *memlock.Coordinator, h *holder) (*Env, error) {
+	inner, err := openConnector(source.driver, source.dsn)
 	if err != nil {
 		return nil, err
 	}
-	e := &Env{ctx: ctx, holder: h, coord: coordinator{memory, h}}
-	e.db = sql.OpenDB(connector{real, e, x.dialect == sqlguard.SQLite})
+	e := &Env{ctx: ctx, holder: h, coord: coordinator{locks, h}}
+	e.db = sql.OpenDB(connector{inner, e, x.dialect == sqlguard.SQLite})
 	if e.guard, err = sqlguard.New(e.db, x.dialect); err != nil {
 		return nil, err
 	}
-	// A frozen process renews nothing, and what it does when it wakes up comes before it
-	// learns that its lease is over. So long a TTL has the same effect without a wait.
+	// A resumed process may act before it notices that its lease is gone. With a long TTL no
+	// heartbeat runs, so the holder never notices.
 	e.locker, err = piton.New(e.coord, piton.WithTTL(longTTL), piton.WithGuards(e.guard))
 	return e, err
 }
 
 func (e *Env) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), tooLong)
+	ctx, cancel := context.WithTimeout(context.Background(), sectionTimeout)
 	defer cancel()
 	if err := e.locker.Close(ctx); err != nil {
 		return err
@@ -49,28 +48,27 @@ func (e *Env) close() error {
 	if err := e.db.Close(); err != nil || e.returned {
 		return err
 	}
-	return errors.New("the section called t.Fatal, t.FailNow or t.Skip; let it return instead, also when its calls fail, as those of a holder do that was frozen")
+	return errors.New("the section called t.Fatal, t.FailNow or t.Skip; return on errors instead")
 }
 
-// Context ends with the test.
+// Context returns the test's context.
 func (e *Env) Context() context.Context { return e.ctx }
 
-// DB is the storage. Each of its calls is one before which the holder is frozen once.
+// DB returns the database. Each statement is a point at which the holder can be frozen.
 func (e *Env) DB() *sql.DB { return e.db }
 
-// Guard guards DB.
+// Guard returns a guard for [Env.DB].
 func (e *Env) Guard() *sqlguard.Guard { return e.guard }
 
-// Locker locks on a coordinator in memory, and seals Guard.
+// Locker returns a Locker that uses an in-memory coordinator and seals [Env.Guard].
 func (e *Env) Locker() *piton.Locker { return e.locker }
 
-// Coordinator is that of Locker, for sections that make a [piton.Locker] of their own, with
-// a TTL of some minutes at least.
+// Coordinator returns the in-memory coordinator, for sections that create their own
+// [piton.Locker]. Give that Locker a TTL of several minutes, so that no heartbeat runs.
 func (e *Env) Coordinator() piton.Coordinator { return e.coord }
 
-// Transport makes each request that goes through base a call like those of DB. nil
-// stands for [http.DefaultTransport]. A POST, PUT, PATCH or DELETE that is answered below
-// 400 is a write.
+// Transport wraps base, or [http.DefaultTransport] if base is nil, so that the holder can be frozen
+// before each HTTP request. A POST, PUT, PATCH or DELETE with a status below 400 counts as a write.
 func (e *Env) Transport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport

@@ -10,7 +10,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// pay is code of an application.
+// pay is the application code under test.
 func pay(ctx context.Context, locker *piton.Locker, guard *sqlguard.Guard, invoice int) error {
 	return locker.Do(ctx, "invoices", func(ctx context.Context, lease *piton.Lease) error {
 		return guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
@@ -20,12 +20,17 @@ func pay(ctx context.Context, locker *piton.Locker, guard *sqlguard.Guard, invoi
 	})
 }
 
-// A test of pay: its holder is frozen before each of its calls to the database, until its lease
-// is over and another one has paid, too.
+// Explore freezes pay before each of its database calls, while a second holder pays too.
 func ExampleExplore() {
-	_ = func(t *testing.T) { // TestPay; the program imports a driver for SQLite
+	// Write this as TestPay, in a file that imports a SQLite driver.
+	_ = func(t *testing.T) {
+		setup := pitontest.WithSetup(
+			"CREATE TABLE invoices (id INTEGER PRIMARY KEY, paid INTEGER)",
+			"INSERT INTO invoices VALUES (7, 0)",
+		)
 		pitontest.Explore(t, func(env *pitontest.Env) {
+			// The frozen holder is expected to fail, so ignore the error.
 			_ = pay(env.Context(), env.Locker(), env.Guard(), 7)
-		}, pitontest.WithSetup("CREATE TABLE invoices (id INTEGER PRIMARY KEY, paid INTEGER)", "INSERT INTO invoices VALUES (7, 0)"))
+		}, setup)
 	}
 }

@@ -11,134 +11,142 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-// holder is one run of a section, which may be frozen before one of its calls.
-type holder struct {
-	freezeAt int           // the number of the call, from 1; 0: never
-	frozen   chan struct{} // closed when it stands there
-	resume   chan struct{} // closed when it may go on
+const neverFreeze = 0
 
-	mu       sync.Mutex
-	calls    []call
-	sessions []*Session
-	waiting  bool   // a call has not returned
-	resumed  bool   // it went on
-	again    bool   // and has been granted a lock since
-	leased   bool   // it has been granted one at all
-	early    []call // writes that were accepted before
-	late     []call // and after it went on, without a grant
-	right    []call // and with one
-	found    string // the state before it began or, of one that was frozen, went on
-	half     bool   // when it was frozen, something that it had done was there to see
-	failure  string // the first call that failed, and why
+// A holder records one execution of the section, and can freeze it before one of its calls.
+type holder struct {
+	freezeAt int           // 1-based index of the call, or neverFreeze
+	frozen   chan struct{} // closed when that call is reached
+	resume   chan struct{} // closed by unfreeze
+
+	mu         sync.Mutex
+	calls      []call
+	sessions   []*Session
+	inCall     bool // waiting for a response from storage
+	resumed    bool
+	acquired   bool   // has acquired a lock at any time
+	reacquired bool   // has acquired a lock since resuming
+	firstError string // the first failed call and its error
+
+	earlyWrites    []call // committed before the freeze
+	staleWrites    []call // committed after it, under the old lease
+	newLeaseWrites []call // committed after it, under a new lease
+
+	stateBefore    string // database state when the holder started or, later, resumed
+	committedEarly bool   // the state had changed by the time of the freeze
 }
 
 func newHolder(freezeAt int) *holder {
 	return &holder{freezeAt: freezeAt, frozen: make(chan struct{}), resume: make(chan struct{})}
 }
 
-// reach counts a call and holds it up while the holder is frozen.
-func (h *holder) reach(c call) {
+// beginCall records a call and blocks while the holder is frozen, on any of its goroutines.
+// Session settings such as PRAGMA are not freeze points.
+func (h *holder) beginCall(c call) {
 	h.mu.Lock()
-	if !c.settles() {
+	if !c.isSetting() {
 		h.calls = append(h.calls, c)
+		if len(h.calls) == h.freezeAt {
+			close(h.frozen)
+		}
 	}
-	n := len(h.calls)
-	here := n == h.freezeAt && !c.settles()
+	reached := h.freezeAt != neverFreeze && len(h.calls) >= h.freezeAt
 	h.mu.Unlock()
-	if here {
-		close(h.frozen)
-	}
-	if here || h.freezeAt > 0 && n >= h.freezeAt {
+	if reached {
 		<-h.resume
 	}
 }
 
-// accepted notes writes that others can see from now on. h.mu is held.
-func (h *holder) accepted(writes ...call) {
+// recordWrites classifies writes that have just been committed. The caller holds h.mu.
+func (h *holder) recordWrites(writes ...call) {
 	switch {
 	case !h.resumed:
-		h.early = append(h.early, writes...)
-	case h.again, !h.leased: // who is held up before the first lock has only begun later
-		h.right = append(h.right, writes...)
+		h.earlyWrites = append(h.earlyWrites, writes...)
+	case h.reacquired, !h.acquired: // a freeze before the first lock only delays the start
+		h.newLeaseWrites = append(h.newLeaseWrites, writes...)
 	default:
-		h.late = append(h.late, writes...)
+		h.staleWrites = append(h.staleWrites, writes...)
 	}
 }
 
-// settle leaves out, of what may have written, what has not: calls of functions count only where
-// data have changed though no other write was accepted. h.mu is held.
-func (h *holder) settle(changed bool) {
-	sure := func(calls []call) []call {
-		return slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return c.calls })
+// dropUnconfirmedWrites stops treating calls to functions and procedures as writes, unless the
+// state changed and no definite write explains it. The caller holds h.mu.
+func (h *holder) dropUnconfirmedWrites(stateChanged bool) {
+	if early := definiteWrites(h.earlyWrites); len(early) > 0 {
+		h.earlyWrites = early
 	}
-	if early := sure(h.early); len(early) > 0 {
-		h.early = early
-	}
-	late, right := sure(h.late), sure(h.right)
+	stale, newLease := definiteWrites(h.staleWrites), definiteWrites(h.newLeaseWrites)
 	switch {
-	case !changed || len(late)+len(right) > 0:
-		h.late, h.right = late, right
-	case len(h.right) > 0: // before its new lease it may have read by functions
-		h.late = nil
+	case !stateChanged || len(stale)+len(newLease) > 0:
+		h.staleWrites, h.newLeaseWrites = stale, newLease
+	case len(h.newLeaseWrites) > 0: // the calls under the old lease may have been reads
+		h.staleWrites = nil
 	}
 }
 
-// goOn lets a frozen holder go on.
-func (h *holder) goOn() {
+func definiteWrites(calls []call) []call {
+	return slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return c.mayWrite })
+}
+
+func (h *holder) unfreeze() {
 	h.mu.Lock()
 	h.resumed = true
 	h.mu.Unlock()
 	close(h.resume)
 }
 
-func (h *holder) returned() {
+func (h *holder) endCall() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.waiting = false
+	h.inCall = false
 }
 
-func (h *holder) isWaiting() bool {
+func (h *holder) isInCall() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.waiting
+	return h.inCall
 }
 
-// waitFor waits for done, and tells look again and again how long that has taken.
-func (h *holder) waitFor(done <-chan struct{}, look func(took time.Duration)) error {
-	for began := time.Now(); time.Since(began) < tooLong; look(time.Since(began)) {
+// waitFor waits up to sectionTimeout for done, calling poll every pollInterval.
+func (h *holder) waitFor(done <-chan struct{}, poll func(elapsed time.Duration)) error {
+	for start := time.Now(); time.Since(start) < sectionTimeout; poll(time.Since(start)) {
 		select {
 		case <-done:
 			return nil
-		case <-time.After(glance):
+		case <-time.After(pollInterval):
 		}
 	}
-	return h.stuck()
+	return h.timeoutError()
 }
 
-// stuck says where a section is that should have returned.
-func (h *holder) stuck() error {
+// timeoutError describes where a section is stuck.
+func (h *holder) timeoutError() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	at := ""
-	if n := len(h.calls); n > 0 {
-		at = fmt.Sprintf("; its last call, which %s, was\n\t%v", map[bool]string{true: "has no answer", false: "was answered"}[h.waiting], h.calls[n-1])
+	err := fmt.Errorf("the section has not returned after %v", sectionTimeout)
+	switch n := len(h.calls); {
+	case n == 0:
+		return err
+	case h.inCall:
+		return fmt.Errorf("%w; it is blocked in\n\t%v", err, h.calls[n-1])
+	default:
+		return fmt.Errorf("%w; its last completed call was\n\t%v", err, h.calls[n-1])
 	}
-	return fmt.Errorf("the section has not returned after %v%s", tooLong, at)
 }
 
-// breakOpen breaks those connections on which a transaction is open.
-func (h *holder) breakOpen(those func(*Session) bool) {
+// abortTransactions disconnects the matching sessions that have an open transaction.
+func (h *holder) abortTransactions(match func(*Session) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range h.sessions {
-		if s.open && s.end != nil && those(s) {
-			s.end()
-			s.broken, s.open, s.writes = true, false, nil
+		if s.inTx && s.disconnect != nil && match(s) {
+			s.disconnect()
+			s.disconnected, s.inTx, s.uncommitted = true, false, nil
 		}
 	}
 }
 
-// coordinator notices when its holder is granted a lock.
+// A coordinator wraps memlock to record when its holder acquires a lock.
 type coordinator struct {
 	*memlock.Coordinator
 	holder *holder
@@ -148,7 +156,7 @@ func (c coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant,
 	g, err := c.Coordinator.Acquire(ctx, r)
 	if err == nil {
 		c.holder.mu.Lock()
-		c.holder.again, c.holder.leased = c.holder.resumed, true
+		c.holder.reacquired, c.holder.acquired = c.holder.resumed, true
 		c.holder.mu.Unlock()
 	}
 	return g, err

@@ -9,35 +9,35 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// tables lists all tables but those of the database and of Piton, as SQL writes them.
-var tables = map[sqlguard.Dialect]string{
+// tableQueries list the quoted names of all tables, except system tables and Piton's own.
+var tableQueries = map[sqlguard.Dialect]string{
 	sqlguard.SQLite:   `SELECT '"' || replace(name, '"', '""') || '"' FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'piton%' AND name NOT LIKE 'sqlite%' ORDER BY name`,
 	sqlguard.Postgres: `SELECT format('%I.%I', schemaname, tablename) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema') AND tablename NOT LIKE 'piton%' ORDER BY 1`,
 	sqlguard.MySQL:    "SELECT CONCAT('`', REPLACE(table_name, '`', '``'), '`') FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name NOT LIKE 'piton%' ORDER BY table_name",
 }
 
-// waiting asks how many transactions wait for others: in PostgreSQL those of this database, in
-// MySQL and MariaDB all of the server.
-var waiting = map[sqlguard.Dialect]string{
+// lockWaitQueries return the number of blocked transactions in their last column. PostgreSQL
+// counts them in the current database, MySQL on the whole server.
+var lockWaitQueries = map[sqlguard.Dialect]string{
 	sqlguard.Postgres: "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'",
 	sqlguard.MySQL:    "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'",
 }
 
-// someWait reports whether the server knows of somebody who waits for a transaction.
-func (x *explorer) someWait(db *sql.DB) bool {
-	query, ok := waiting[x.dialect]
+// hasLockWaiters reports whether any transaction is waiting for a lock.
+func (x *explorer) hasLockWaiters(db *sql.DB) bool {
+	query, ok := lockWaitQueries[x.dialect]
 	if !ok {
 		return false
 	}
-	answer, err := lines(db, query)
-	return err == nil && len(answer) == 1 && !strings.HasSuffix(", "+answer[0], ", 0")
+	rows, err := queryRows(db, query)
+	return err == nil && len(rows) == 1 && !strings.HasSuffix(", "+rows[0], ", 0")
 }
 
-// stateOf reads what the storage has, by the queries or, without any, all tables.
-func (x *explorer) stateOf(db *sql.DB) (string, error) {
-	queries := x.state
+// snapshot returns the database state as text: one line per WithState query, or per table.
+func (x *explorer) snapshot(db *sql.DB) (string, error) {
+	queries := x.stateQueries
 	if len(queries) == 0 {
-		names, err := lines(db, tables[x.dialect])
+		names, err := queryRows(db, tableQueries[x.dialect])
 		if err != nil {
 			return "", err
 		}
@@ -47,17 +47,18 @@ func (x *explorer) stateOf(db *sql.DB) (string, error) {
 	}
 	var all strings.Builder
 	for _, query := range queries {
-		rows, err := lines(db, query)
+		rows, err := queryRows(db, query)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", query, err)
 		}
-		slices.Sort(rows) // the order of a table's rows means nothing
+		slices.Sort(rows) // row order is unspecified
 		fmt.Fprintf(&all, "\t%s: %s\n", query, strings.Join(rows, "; "))
 	}
 	return all.String(), nil
 }
 
-func lines(db *sql.DB, query string) (list []string, err error) {
+// queryRows returns each row of the result as comma-separated text.
+func queryRows(db *sql.DB, query string) (list []string, err error) {
 	rows, err := db.Query(query)
 	if err != nil {
 		return nil, err
@@ -67,12 +68,12 @@ func lines(db *sql.DB, query string) (list []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	cells, to := make([]any, len(columns)), make([]any, len(columns))
+	cells, dest := make([]any, len(columns)), make([]any, len(columns))
 	for i := range cells {
-		to[i] = &cells[i]
+		dest[i] = &cells[i]
 	}
 	for rows.Next() {
-		if err := rows.Scan(to...); err != nil {
+		if err := rows.Scan(dest...); err != nil {
 			return nil, err
 		}
 		text := make([]string, len(cells))

@@ -15,13 +15,13 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// shop is a service as many are: orders, stock and invoices.
+// shop is a typical service with orders, stock and invoices.
 type shop struct {
 	db      *sql.DB
 	guard   *sqlguard.Guard
 	locker  *piton.Locker
 	client  *http.Client
-	billing string // a service that knows no tokens
+	billing string // URL of a service without fencing
 }
 
 // querier is a *sql.DB or a *sql.Tx.
@@ -36,7 +36,7 @@ type line struct {
 	quantity int
 }
 
-// number and run are helpers as each program has its own.
+// number and run are typical query helpers. Explore must report their callers too.
 func number(ctx context.Context, q querier, query string, args ...any) (n int, err error) {
 	err = q.QueryRowContext(ctx, query, args...).Scan(&n)
 	return n, err
@@ -73,12 +73,11 @@ var shopTables = pitontest.WithSetup(
 	"INSERT INTO order_lines VALUES (7, 'cam', 2), (7, 'nut', 12), (7, 'rope', 1)",
 )
 
-// locked is how the shop works on an order.
 func (s *shop) locked(ctx context.Context, work func(ctx context.Context, lease *piton.Lease) error) error {
 	return s.locker.Do(ctx, "orders/7", work)
 }
 
-// reserve takes what is ordered out of the stock, once, by a prepared statement.
+// reserve is correct. It uses a prepared statement inside the transaction.
 func (s *shop) reserve(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		return s.guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
@@ -105,7 +104,7 @@ func (s *shop) reserve(ctx context.Context) error {
 	})
 }
 
-// invoice reads in one transaction, and writes in the next.
+// invoice is correct. It reads in one transaction and writes in another.
 func (s *shop) invoice(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		var amount, last int
@@ -125,7 +124,7 @@ func (s *shop) invoice(ctx context.Context) error {
 	})
 }
 
-// restock tries again, from the beginning, when it has lost the lock.
+// restock is correct. It starts over after losing the lock.
 func (s *shop) restock(ctx context.Context) (err error) {
 	for range 3 {
 		err = s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
@@ -144,14 +143,14 @@ func (s *shop) restock(ctx context.Context) (err error) {
 	return err
 }
 
-// reprice asks another service and reads side by side, and writes once.
+// reprice is correct. It makes an HTTP GET and concurrent reads, then writes once.
 func (s *shop) reprice(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
-		answer, err := s.client.Get(s.billing + "/rate")
+		resp, err := s.client.Get(s.billing + "/rate")
 		if err != nil {
 			return err
 		}
-		_ = answer.Body.Close()
+		_ = resp.Body.Close()
 		prices, errs := make([]int, 3), make([]error, 3)
 		var all sync.WaitGroup
 		for i, sku := range []string{"cam", "nut", "rope"} {
@@ -172,7 +171,7 @@ func (s *shop) reprice(ctx context.Context) error {
 	})
 }
 
-// ship has a statement that was prepared for the pool, not for the transaction.
+// ship writes through a statement prepared on the pool, outside the guarded transaction.
 func (s *shop) ship(ctx context.Context) error {
 	take, err := s.db.PrepareContext(ctx, "UPDATE products SET stock = stock - $1 WHERE sku = $2")
 	if err != nil {
@@ -195,24 +194,24 @@ func (s *shop) ship(ctx context.Context) error {
 	})
 }
 
-// charge asks another service to take money.
+// charge sends an unfenced POST. Checking lease.Err first does not help.
 func (s *shop) charge(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		if lease.Err() != nil {
 			return lease.Err()
 		}
-		answer, err := s.client.Post(s.billing+"/charges", "application/json", strings.NewReader(`{"order": 7}`)) // fault: charge
+		resp, err := s.client.Post(s.billing+"/charges", "application/json", strings.NewReader(`{"order": 7}`)) // fault: charge
 		if err != nil {
 			return err
 		}
-		_ = answer.Body.Close()
+		_ = resp.Body.Close()
 		return s.guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 			return run(ctx, tx, "UPDATE orders SET state = 'paid' WHERE id = 7")
 		})
 	})
 }
 
-// number is taken before the lock.
+// numbered picks the invoice number before acquiring the lock.
 func (s *shop) numbered(ctx context.Context) error {
 	last, err := number(ctx, s.db, "SELECT coalesce(max(id), 0) FROM invoices") // fault: numbered
 	if err != nil {
@@ -225,7 +224,7 @@ func (s *shop) numbered(ctx context.Context) error {
 	})
 }
 
-// approve notes each failure, also that of a holder whom another one has followed.
+// approve records failures with an unfenced write, which can overwrite its successor's result.
 func (s *shop) approve(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		err := s.guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
@@ -238,7 +237,7 @@ func (s *shop) approve(ctx context.Context) error {
 	})
 }
 
-// cancel does two things that belong together, one after the other.
+// cancel splits one logical update across two transactions.
 func (s *shop) cancel(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		var state string
@@ -257,7 +256,7 @@ func (s *shop) cancel(ctx context.Context) error {
 	})
 }
 
-// count writes from goroutines, which have no fence.
+// count makes unfenced writes from goroutines.
 func (s *shop) count(ctx context.Context) error {
 	return s.locked(ctx, func(ctx context.Context, lease *piton.Lease) error {
 		errs := make([]error, 3)
@@ -272,19 +271,19 @@ func (s *shop) count(ctx context.Context) error {
 	})
 }
 
-// A transaction that is refused has used up a number, which is no half of its work.
-func TestExplorePassesOverAGap(t *testing.T) {
+// A rolled-back insert consumes a sequence value. That is not a partial update.
+func TestExploreIgnoresSequenceGaps(t *testing.T) {
 	pitontest.Explore(t, func(env *pitontest.Env) {
 		_ = env.Locker().Do(env.Context(), "orders/7", func(ctx context.Context, lease *piton.Lease) error {
 			return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 				return run(ctx, tx, "INSERT INTO letters (text) VALUES ('paid')")
 			})
 		})
-	}, pitontest.WithDatabase(sqlguard.Postgres, onePostgres()), pitontest.WithSetup("CREATE TABLE letters (id bigserial PRIMARY KEY, text text)"))
+	}, pitontest.WithDatabase(sqlguard.Postgres, reusedPostgres()), pitontest.WithSetup("CREATE TABLE letters (id bigserial PRIMARY KEY, text text)"))
 }
 
-// The sections of a service, as its programmers write them: four are right, six have a fault.
-func TestExploreAService(t *testing.T) {
+// Four of the shop's critical sections are correct and six have a bug.
+func TestExploreService(t *testing.T) {
 	billing := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer billing.Close()
 	for name, section := range map[string]func(*shop, context.Context) error{
@@ -292,16 +291,16 @@ func TestExploreAService(t *testing.T) {
 		"ship": (*shop).ship, "charge": (*shop).charge, "numbered": (*shop).numbered, "approve": (*shop).approve, "cancel": (*shop).cancel, "count": (*shop).count,
 	} {
 		t.Run(name, func(t *testing.T) {
-			heard := &listener{TB: t}
-			pitontest.Explore(heard, func(env *pitontest.Env) {
+			recorder := &failureRecorder{TB: t}
+			pitontest.Explore(recorder, func(env *pitontest.Env) {
 				_ = section(&shop{env.DB(), env.Guard(), env.Locker(), &http.Client{Transport: env.Transport(nil)}, billing.URL}, env.Context())
 			}, shopTables)
-			for _, said := range heard.said {
-				t.Log(said)
+			for _, failure := range recorder.failures {
+				t.Log(failure)
 			}
-			fault := strings.TrimSuffix(lineOf(t, name), ": ") // where a helper was called, as well
-			if said := strings.Join(heard.said, "\n"); (fault == "") != (said == "") || !strings.Contains(said, fault) {
-				t.Errorf("%d reports; want one that names %q", len(heard.said), fault)
+			fault := strings.TrimSuffix(faultLine(t, name), ": ") // also matches the caller of a helper
+			if failures := strings.Join(recorder.failures, "\n"); (fault == "") != (failures == "") || !strings.Contains(failures, fault) {
+				t.Errorf("%d reports; want one that names %q", len(recorder.failures), fault)
 			}
 		})
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,19 +20,19 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// listener is a test that notes its failures.
-type listener struct {
+// A failureRecorder collects failures instead of failing the test.
+type failureRecorder struct {
 	testing.TB
-	said []string
+	failures []string
 }
 
-func (l *listener) Fatalf(format string, args ...any) {
+func (l *failureRecorder) Fatalf(format string, args ...any) {
 	l.Errorf(format, args...)
 	runtime.Goexit()
 }
 
-func (l *listener) Errorf(format string, args ...any) {
-	l.said = append(l.said, fmt.Sprintf(format, args...))
+func (l *failureRecorder) Errorf(format string, args ...any) {
+	l.failures = append(l.failures, fmt.Sprintf(format, args...))
 }
 
 var twoAccounts = pitontest.WithSetup("CREATE TABLE accounts (id VARCHAR(9) PRIMARY KEY, balance BIGINT)", "INSERT INTO accounts VALUES ('a', 100), ('b', 0)")
@@ -42,12 +44,12 @@ const (
 	deposit  = "-- name: Deposit :exec\nUPDATE accounts SET balance = balance + 1 WHERE id = 'b'"
 )
 
-// The sections that Explore is shown, each but the first with one fault, at the line that says so.
+// Every section but the first has one bug, on the line marked "fault".
 var sections = []struct {
 	name string
 	run  func(env *pitontest.Env, lease *piton.Lease, before int) error
 }{
-	{"right", func(env *pitontest.Env, lease *piton.Lease, _ int) error {
+	{"correct", func(env *pitontest.Env, lease *piton.Lease, _ int) error {
 		return env.Guard().Tx(lease.Context(), lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 			var now int
 			if err := tx.QueryRowContext(ctx, balance).Scan(&now); err != nil {
@@ -112,8 +114,8 @@ var sections = []struct {
 
 const readBefore = "a read before the lock"
 
-// lineOf is the place of a fault as Explore names it, "" where there is none.
-func lineOf(t *testing.T, section string) string {
+// faultLine returns the location of a section's bug as Explore prints it, or "" if it has none.
+func faultLine(t *testing.T, section string) string {
 	t.Helper()
 	for _, file := range []string{"explore_test.go", "explore_service_test.go"} {
 		source, err := os.ReadFile(file)
@@ -129,8 +131,8 @@ func lineOf(t *testing.T, section string) string {
 	return ""
 }
 
-// onePostgres empties one database for each run, which is quicker than to make a new one.
-func onePostgres() func(testing.TB) (driver, dsn string) {
+// reusedPostgres empties one database before each run, which is faster than creating one.
+func reusedPostgres() func(testing.TB) (driver, dsn string) {
 	var d *servertest.Database
 	return func(tb testing.TB) (string, string) {
 		if d == nil {
@@ -142,22 +144,31 @@ func onePostgres() func(testing.TB) (driver, dsn string) {
 	}
 }
 
-// Explore is silent on a section that is right, and names the statement where one is not.
-func TestExploreFindsTheFault(t *testing.T) {
-	for storage, options := range map[string]func() []pitontest.Option{
+// Explore accepts a correct section and names the faulty statement in the others.
+func TestExploreFindsBugs(t *testing.T) {
+	testExploreFindsBugs(t, map[string]func() []pitontest.Option{
 		"SQLite": func() []pitontest.Option { return nil },
+	})
+}
+
+func TestLongExploreFindsBugsOnServers(t *testing.T) {
+	testExploreFindsBugs(t, map[string]func() []pitontest.Option{
 		"PostgreSQL": func() []pitontest.Option {
-			return []pitontest.Option{pitontest.WithDatabase(sqlguard.Postgres, onePostgres())}
+			return []pitontest.Option{pitontest.WithDatabase(sqlguard.Postgres, reusedPostgres())}
 		},
 		"MariaDB": func() []pitontest.Option {
 			return []pitontest.Option{pitontest.WithDatabase(sqlguard.MySQL, func(tb testing.TB) (string, string) { return "mysql", mariadbDSN(tb) })}
 		},
-	} {
+	})
+}
+
+func testExploreFindsBugs(t *testing.T, databases map[string]func() []pitontest.Option) {
+	for storage, options := range databases {
 		for _, s := range sections {
 			t.Run(storage+"/"+s.name, func(t *testing.T) {
 				t.Parallel()
-				heard := &listener{TB: t}
-				pitontest.Explore(heard, func(env *pitontest.Env) {
+				recorder := &failureRecorder{TB: t}
+				pitontest.Explore(recorder, func(env *pitontest.Env) {
 					var before int
 					if s.name == readBefore {
 						_ = env.DB().QueryRowContext(env.Context(), balance).Scan(&before) // fault: a read before the lock
@@ -166,24 +177,24 @@ func TestExploreFindsTheFault(t *testing.T) {
 						return s.run(env, lease, before)
 					})
 				}, append(options(), twoAccounts)...)
-				for _, said := range heard.said {
-					t.Log(said)
+				for _, failure := range recorder.failures {
+					t.Log(failure)
 				}
-				switch fault := lineOf(t, s.name); {
-				case fault == "" && len(heard.said) > 0:
-					t.Error("a section that is right is reported")
-				case fault != "" && (len(heard.said) != 1 || !strings.Contains(heard.said[0], fault)):
-					t.Errorf("%d reports; want one that names %q", len(heard.said), fault)
+				switch fault := faultLine(t, s.name); {
+				case fault == "" && len(recorder.failures) > 0:
+					t.Error("a correct section was reported")
+				case fault != "" && (len(recorder.failures) != 1 || !strings.Contains(recorder.failures[0], fault)):
+					t.Errorf("%d reports; want one that names %q", len(recorder.failures), fault)
 				}
 			})
 		}
 	}
 }
 
-// What a function or procedure of the database writes is seen, though no driver counts it.
-func TestExploreSeesFunctions(t *testing.T) {
+// Drivers report no row count for a stored routine, so its writes must be inferred from the state.
+func TestLongExploreDetectsStoredRoutines(t *testing.T) {
 	const body = "UPDATE accounts SET balance = balance - n WHERE id = 'a'"
-	postgres := func() pitontest.Option { return pitontest.WithDatabase(sqlguard.Postgres, onePostgres()) }
+	postgres := func() pitontest.Option { return pitontest.WithDatabase(sqlguard.Postgres, reusedPostgres()) }
 	mariadb := func() pitontest.Option {
 		return pitontest.WithDatabase(sqlguard.MySQL, func(tb testing.TB) (string, string) { return "mysql", mariadbDSN(tb) })
 	}
@@ -211,26 +222,26 @@ func TestExploreSeesFunctions(t *testing.T) {
 			},
 		} {
 			t.Run(tt.make+"/"+name, func(t *testing.T) {
-				heard := &listener{TB: t}
-				pitontest.Explore(heard, func(env *pitontest.Env) {
+				recorder := &failureRecorder{TB: t}
+				pitontest.Explore(recorder, func(env *pitontest.Env) {
 					_ = env.Locker().Do(env.Context(), "accounts", func(_ context.Context, lease *piton.Lease) error {
 						section(env, lease)
 						return nil
 					})
 				}, tt.database(), twoAccounts, pitontest.WithSetup(tt.make))
-				fault := lineOf(t, name)
-				if said := strings.Join(heard.said, "\n"); (fault == "") != (said == "") || !strings.Contains(said, fault) {
-					t.Errorf("got %q; want one that names %q", said, fault)
+				fault := faultLine(t, name)
+				if failures := strings.Join(recorder.failures, "\n"); (fault == "") != (failures == "") || !strings.Contains(failures, fault) {
+					t.Errorf("got %q; want one that names %q", failures, fault)
 				}
 			})
 		}
 	}
 }
 
-// A fault is told once, however many calls it shows at, with the read that it comes from alone.
-func TestExploreTellsAFaultOnce(t *testing.T) {
-	heard := &listener{TB: t}
-	pitontest.Explore(heard, func(env *pitontest.Env) {
+// Several freeze points expose this bug. It is reported once, and only the stale read is blamed.
+func TestExploreReportsBugOnce(t *testing.T) {
+	recorder := &failureRecorder{TB: t}
+	pitontest.Explore(recorder, func(env *pitontest.Env) {
 		before, done := -1, false
 		for try := 0; !done && try < 3; try++ {
 			done = env.Locker().Do(env.Context(), "accounts", func(ctx context.Context, lease *piton.Lease) error {
@@ -244,16 +255,15 @@ func TestExploreTellsAFaultOnce(t *testing.T) {
 			}) == nil
 		}
 	}, twoAccounts)
-	want := "again under each new lease:\n\t" + lineOf(t, "a read that is kept") + balance + "\nThe storage has"
-	if len(heard.said) != 1 || !strings.Contains(heard.said[0], want) {
-		t.Errorf("got %q; want one that says %q", heard.said, want)
+	want := "again under each new lease:\n\t" + faultLine(t, "a read that is kept") + balance + "\nThe storage has"
+	if len(recorder.failures) != 1 || !strings.Contains(recorder.failures[0], want) {
+		t.Errorf("got %q; want one that says %q", recorder.failures, want)
 	}
 }
 
-// Who passes over a refusal has done the second part alone.
-func TestExploreTellsOfARefusalThatIsPassedOver(t *testing.T) {
-	heard := &listener{TB: t}
-	pitontest.Explore(heard, func(env *pitontest.Env) {
+func TestExploreReportsIgnoredRejection(t *testing.T) {
+	recorder := &failureRecorder{TB: t}
+	pitontest.Explore(recorder, func(env *pitontest.Env) {
 		for _, statement := range []string{withdraw, deposit} {
 			_ = env.Locker().Do(env.Context(), statement, func(ctx context.Context, lease *piton.Lease) error {
 				return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
@@ -263,15 +273,14 @@ func TestExploreTellsOfARefusalThatIsPassedOver(t *testing.T) {
 			})
 		}
 	}, twoAccounts)
-	if said := strings.Join(heard.said, "\n"); !strings.Contains(said, "Return when a part is refused") || strings.Contains(said, "had read before") {
-		t.Errorf("got %q", heard.said)
+	if failures := strings.Join(recorder.failures, "\n"); !strings.Contains(failures, "ignored rejection") || strings.Contains(failures, "stale read") {
+		t.Errorf("got %q", recorder.failures)
 	}
 }
 
-// What a section writes before it takes the lock is no late write.
-func TestExploreKnowsWhatComesBeforeTheLock(t *testing.T) {
+func TestExploreAllowsWritesBeforeLock(t *testing.T) {
 	pitontest.Explore(t, func(env *pitontest.Env) {
-		_, _ = env.DB().ExecContext(env.Context(), deposit) // how often it was tried
+		_, _ = env.DB().ExecContext(env.Context(), deposit) // counts attempts
 		_ = env.Locker().Do(env.Context(), "accounts", func(ctx context.Context, lease *piton.Lease) error {
 			return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 				_, err := tx.ExecContext(ctx, withdraw)
@@ -281,86 +290,96 @@ func TestExploreKnowsWhatComesBeforeTheLock(t *testing.T) {
 	}, twoAccounts, pitontest.WithState(balance))
 }
 
-// A request that no service refuses is not mended by a transaction here.
-func TestExploreTellsWhatHelpsARequest(t *testing.T) {
+func TestExploreSuggestsHTTPGuard(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer service.Close()
-	heard := &listener{TB: t}
-	pitontest.Explore(heard, func(env *pitontest.Env) {
+	recorder := &failureRecorder{TB: t}
+	pitontest.Explore(recorder, func(env *pitontest.Env) {
 		client := &http.Client{Transport: env.Transport(nil)}
 		_ = env.Locker().Do(env.Context(), "accounts", func(context.Context, *piton.Lease) error {
-			answer, err := client.Post(service.URL, "text/plain", nil)
+			resp, err := client.Post(service.URL, "text/plain", nil)
 			if err != nil {
 				return err
 			}
-			return answer.Body.Close()
+			return resp.Body.Close()
 		})
 	})
-	if len(heard.said) != 1 || !strings.Contains(heard.said[0], "httpguard.Handler there") {
-		t.Errorf("got %q; want one that names httpguard", heard.said)
+	if len(recorder.failures) != 1 || !strings.Contains(recorder.failures[0], "httpguard.Handler in the service") {
+		t.Errorf("got %q; want one that names httpguard", recorder.failures)
 	}
 }
 
-// A section of ten calls takes less than two seconds on SQLite, once at least in some tries.
-func TestExploreIsQuick(t *testing.T) {
-	const statements, enough, tries = 6, 2 * time.Second, 10 // and BEGIN, the admission, COMMIT, the seal
-	var took []time.Duration
-	for range tries {
-		began := time.Now()
-		pitontest.Explore(t, func(env *pitontest.Env) {
-			_ = env.Locker().Do(env.Context(), "accounts", func(_ context.Context, lease *piton.Lease) error {
-				return env.Guard().Tx(lease.Context(), lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
-					for range statements {
-						if _, err := tx.ExecContext(ctx, withdraw); err != nil {
-							return err
-						}
+// Explore's cost is linear: five baseline executions, and two for each freeze point. It never
+// waits for a lease to expire, so the TTL does not matter.
+func TestExploreCostIsLinear(t *testing.T) {
+	const (
+		statements = 6
+		guardCalls = 6 // at most: sealing, BEGIN, admission and COMMIT
+	)
+	var executions atomic.Int64
+	before := exploreCPUTime(t)
+	pitontest.Explore(t, func(env *pitontest.Env) {
+		executions.Add(1)
+		_ = env.Locker().Do(env.Context(), "accounts", func(ctx context.Context, lease *piton.Lease) error {
+			return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
+				for range statements {
+					if _, err := tx.ExecContext(ctx, withdraw); err != nil {
+						return err
 					}
-					return nil
-				})
+				}
+				return nil
 			})
-		}, twoAccounts)
-		if took = append(took, time.Since(began)); took[len(took)-1] < enough {
-			t.Log(took)
-			return
-		}
+		})
+	}, twoAccounts)
+	if got, limit := executions.Load(), int64(5+2*(statements+guardCalls)); got > limit {
+		t.Errorf("the section ran %d times; want at most %d", got, limit)
 	}
-	t.Errorf("it took %v; want less than %v", took, enough)
+	if used := exploreCPUTime(t) - before; used > 2*time.Second {
+		t.Errorf("used %v of CPU time; want at most 2s", used)
+	}
 }
 
-// A test that tests nothing is none.
-func TestExploreRefusesToTestNothing(t *testing.T) {
+// exploreCPUTime returns the CPU time of the process. Unlike elapsed time, it does not grow with
+// the load on the machine. Tests that use it must not be parallel.
+func exploreCPUTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+func TestExploreRejectsInvalidSections(t *testing.T) {
 	write := func(statement string) func(env *pitontest.Env) {
 		return func(env *pitontest.Env) { _, _ = env.DB().Exec(statement) }
 	}
 	for want, section := range map[string]func(env *pitontest.Env){
-		"made no call to a storage":               func(*pitontest.Env) {},
-		"no such table":                           write("UPDATE acounts SET balance = 0"),
-		"wrote nothing":                           write("UPDATE accounts SET balance = 0 WHERE id = 'c'"),
-		"leave something else each time; leave t": write("UPDATE accounts SET balance = random()"),
-		"the section called t.Fatal":              func(*pitontest.Env) { runtime.Goexit() },
-		"send it within that one": func(env *pitontest.Env) {
+		"made no storage calls":      func(*pitontest.Env) {},
+		"no such table":              write("UPDATE acounts SET balance = 0"),
+		"wrote nothing":              write("UPDATE accounts SET balance = 0 WHERE id = 'c'"),
+		"not deterministic":          write("UPDATE accounts SET balance = random()"),
+		"the section called t.Fatal": func(*pitontest.Env) { runtime.Goexit() },
+		"section's open transaction": func(env *pitontest.Env) {
 			tx, err := env.DB().Begin()
 			if err != nil {
 				return
 			}
 			defer tx.Rollback()
 			_, _ = tx.Exec(withdraw)
-			if beside, err := env.DB().Conn(env.Context()); err == nil {
-				defer beside.Close()
-				_, _ = beside.ExecContext(env.Context(), "PRAGMA busy_timeout = 0")
-				_, _ = beside.ExecContext(env.Context(), deposit)
+			if other, err := env.DB().Conn(env.Context()); err == nil {
+				defer other.Close()
+				_, _ = other.ExecContext(env.Context(), "PRAGMA busy_timeout = 0")
+				_, _ = other.ExecContext(env.Context(), deposit)
 			}
 		},
 	} {
-		heard := &listener{TB: t}
+		recorder := &failureRecorder{TB: t}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			pitontest.Explore(heard, section, twoAccounts)
+			pitontest.Explore(recorder, section, twoAccounts)
 		}()
 		<-done
-		if len(heard.said) != 1 || !strings.Contains(heard.said[0], want) {
-			t.Errorf("got %q; want one that says %q", heard.said, want)
+		if len(recorder.failures) != 1 || !strings.Contains(recorder.failures[0], want) {
+			t.Errorf("got %q; want one that says %q", recorder.failures, want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Package pgxtest lets pitontest.Explore freeze holders that use pgx.
+// Package pgxtest adds support for native pgx connections to [pitontest.Explore].
 //
 //	pitontest.Explore(t, func(env *pitontest.Env) {
 //		config, _ := pgxpool.ParseConfig(dsn)
@@ -16,8 +16,8 @@ import (
 	"github.com/pitonlock/piton/pitontest"
 )
 
-// Trace makes each request on connections by config a call of env's holder, beside what
-// config traces already.
+// Trace adds a tracer to config, so that env's holder can be frozen before each query, batch or
+// COPY. Call it before connecting. An existing tracer is kept.
 func Trace(env *pitontest.Env, config *pgx.ConnConfig) {
 	t := &tracer{env}
 	if config.Tracer == nil {
@@ -29,7 +29,7 @@ func Trace(env *pitontest.Env, config *pgx.ConnConfig) {
 
 type tracer struct{ env *pitontest.Env }
 
-// session is that of a connection.
+// session returns the connection's session, creating it on first use.
 func (t *tracer) session(conn *pgx.Conn) *pitontest.Session {
 	const key = "pitontest"
 	data := conn.PgConn().CustomData()
@@ -45,7 +45,8 @@ func (t *tracer) session(conn *pgx.Conn) *pitontest.Session {
 type requestKey struct{}
 
 func (t *tracer) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
-	_ = t.session(conn).Before(data.SQL) // on a broken connection the request fails by itself
+	// A tracer cannot return an error, but the query fails anyway on the closed socket.
+	_ = t.session(conn).Before(data.SQL)
 	return context.WithValue(ctx, requestKey{}, data.SQL)
 }
 

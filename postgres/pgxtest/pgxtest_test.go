@@ -21,19 +21,19 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// listener is a test that notes its failures.
-type listener struct {
+// A failureRecorder collects failures instead of failing the test.
+type failureRecorder struct {
 	testing.TB
-	said []string
+	failures []string
 }
 
-func (l *listener) Errorf(format string, args ...any) {
-	l.said = append(l.said, fmt.Sprintf(format, args...))
+func (l *failureRecorder) Errorf(format string, args ...any) {
+	l.failures = append(l.failures, fmt.Sprintf(format, args...))
 }
 
 const add = "UPDATE accounts SET balance = balance + 1"
 
-// Sections on pgx are frozen before each of their round trips.
+// Explore reports unfenced pgx writes and accepts fenced ones.
 func TestExplore(t *testing.T) {
 	for name, section := range map[string]func(ctx context.Context, pool *pgxpool.Pool, guard *pgxguard.Guard, f piton.Fence) error{
 		"fenced transaction": func(ctx context.Context, _ *pgxpool.Pool, guard *pgxguard.Guard, f piton.Fence) error {
@@ -59,8 +59,8 @@ func TestExplore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var dsn string
-			heard := &listener{TB: t}
-			pitontest.Explore(heard, func(env *pitontest.Env) {
+			recorder := &failureRecorder{TB: t}
+			pitontest.Explore(recorder, func(env *pitontest.Env) {
 				config, err := pgxpool.ParseConfig(dsn)
 				if err != nil {
 					t.Error(err)
@@ -85,12 +85,12 @@ func TestExplore(t *testing.T) {
 				dsn = servertest.SharedPostgres(t).NewDatabase(t).DSN()
 				return "pgx", dsn
 			}), pitontest.WithSetup("CREATE TABLE accounts (balance bigint)", "INSERT INTO accounts VALUES (0)"))
-			wrong := strings.HasPrefix(name, "plain")
+			buggy := strings.HasPrefix(name, "plain")
 			switch {
-			case !wrong && len(heard.said) > 0:
-				t.Errorf("a section that is right is reported: %s", heard.said)
-			case wrong && (len(heard.said) != 1 || !strings.Contains(heard.said[0], add) || !strings.Contains(heard.said[0], "pgxtest_test.go:")):
-				t.Errorf("got %q; want one report of the statement", heard.said)
+			case !buggy && len(recorder.failures) > 0:
+				t.Errorf("a correct section was reported: %s", recorder.failures)
+			case buggy && (len(recorder.failures) != 1 || !strings.Contains(recorder.failures[0], add) || !strings.Contains(recorder.failures[0], "pgxtest_test.go:")):
+				t.Errorf("got %q; want one report of the statement", recorder.failures)
 			}
 		})
 	}

@@ -5,14 +5,13 @@ import (
 	"testing"
 )
 
-// The line to mend is one of the program's own, wherever its libraries are.
-func TestLinesOfLibrariesAreLeftOut(t *testing.T) {
+func TestLibraryFramesAreSkipped(t *testing.T) {
 	for file, want := range map[string]bool{
 		"/home/me/shop/orders/store.go":                      true,
 		"/home/me/go/pkg/mod/example.org/orm@v1.2.3/exec.go": false,
 		"/home/me/shop/vendor/example.org/orm/exec.go":       false,
 	} {
-		if got := isProgram(runtime.Frame{Function: "example.org/orm.Exec", File: file}); got != want {
+		if got := isUserFrame(runtime.Frame{Function: "example.org/orm.Exec", File: file}); got != want {
 			t.Errorf("%s: %v; want %v", file, got, want)
 		}
 	}
