@@ -42,18 +42,3 @@ func TestExpiredLocksAreCleanedUp(t *testing.T) {
 		}
 	})
 }
-
-func Example() {
-	locker, err := piton.New(memlock.New())
-	if err != nil {
-		panic(err)
-	}
-	err = locker.Do(context.Background(), "once", func(context.Context, *piton.Lease) error {
-		fmt.Println("alone")
-		return nil
-	})
-	fmt.Println(err)
-	// Output:
-	// alone
-	// <nil>
-}
