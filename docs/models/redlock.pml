@@ -1,25 +1,24 @@
-/* redlock.pml - fencing tokens from N independent masters (Redlock).  No clocks: a key may expire on any master at any
- * moment (EXP times), which covers wrong clocks, early expiry and paused clients.
+/* Fencing tokens from N independent Redis servers (Redlock).
  *
- * PHASE 1 (one Lua script per master): SET lock me NX; if granted: INCR counter; answer (incarnation, counter).
- *          need a majority of grants;  t = max of the answers
- * PHASE 2 (one Lua script per granted master): write back   counter = max(counter, t)
- *          need a majority of acknowledgements, then the lease is usable with token t
+ * A key may expire on any server at any moment, up to EXP times, which covers clock errors and
+ * paused clients. Each step on a server is one atomic script.
  *
- * V 0  no phase 2 (token = max of INCRs)
- * V 1  phase 2 unconditional
- * V 2  phase 2 only if lock == me on that master      <- the protocol proposed
- * V 3  as V 2, and a grant/ack is only counted while the master is in the same incarnation (run id) and
- *      re-joining after a loss of memory goes through Repair (majority read + epoch bump)
+ * Phase 1: lock a majority of servers and increment their counters. The token is the maximum.
+ * Phase 2: write the token back to those counters. It is usable once a majority acknowledges.
  *
- * CRASH k : masters may restart empty k times ("delayed restart" after TTL is NOT enough for the counter)
+ * V 0      no phase 2
+ * V 1      phase 2 is unconditional
+ * V 2      phase 2 succeeds only where the client still holds the lock
+ * V 3      like 2, and only if the server's epoch has not changed since phase 1. A server that
+ *          lost its data cannot vote until Repair has run. This is Piton's protocol.
+ * CRASH k  servers may restart empty k times
+ * NONCE 0  a slow repair may install outdated values on a server that has crashed again
  *
- * REPAIRS 2, CRASH 2 and NONCE 0: a master that crashes again between two repairs is formatted by the first with what it had
- * read before the second: violated.  With NONCE 1 it holds (-DV=3 -DCRASH=2 -DREPAIRS=2 -DSAME -DSURE -DSKEWED -DEXP=0: 28 million
- * states, a minute, and so not among the tests).
+ * Property: completed acquisitions have distinct tokens, and one that starts after another has
+ * completed gets a greater token.
  *
- * Property: two completed acquisitions never have the same token, and if one completed before the other STARTED,
- * the later one has the larger token.
+ * This variant holds too, but has 28 million states and is left out of the tests:
+ *   -DV=3 -DCRASH=2 -DREPAIRS=2 -DSAME -DSURE -DSKEWED -DEXP=0
  */
 #ifndef V
 #define V 2
@@ -44,9 +43,10 @@
 #define REPAIRS 1 /* clients that repair */
 #endif
 #ifndef NONCE
-#define NONCE 1   /* a repair first leaves its id on the blank master, which must still be there in the end */
+#define NONCE 1   /* a repair tags the empty server first, and commits only if the tag survives */
 #endif
 
+/* Per server: lock holder, token counter, whether it is initialized, and epoch. */
 byte own[N]; byte cnt[N]; bool fmt[N]; byte ep[N];
 byte nonce[N];
 byte nexto = 1;
@@ -60,7 +60,7 @@ proctype Client() {
   :: r < R ->
     atomic { o = nexto; nexto++; floor = issuedmax; t = 0; g = 0; i = 0;
              do :: i < N -> got[i] = false; gep[i] = 0; i++ :: else -> break od; i = 0 }
-    do /* phase 1, masters in index order, each may be skipped (message lost) */
+    do /* phase 1, servers in index order, each may be skipped (message lost) */
     :: i < N ->
        atomic {
          if
@@ -127,7 +127,8 @@ proctype Env() {
 }
 
 #if V == 3
-proctype Repair(byte id) { /* rejoin an unformatted master: bump the epoch on a majority of FORMATTED masters, reading their counters */
+/* Initializes an empty server from the counters of a majority, and increments their epochs. */
+proctype Repair(byte id) {
   byte j, i, n, m, ne;
   do
   :: atomic { if :: !fmt[0] -> j = 0 :: !fmt[1] -> j = 1 :: !fmt[2] -> j = 2 fi; nonce[j] = id; i = 0; n = 0; m = 0; ne = 0 }
@@ -138,7 +139,7 @@ proctype Repair(byte id) { /* rejoin an unformatted master: bump the epoch on a 
                if :: cnt[i] > m -> m = cnt[i] :: else -> skip fi;
                if :: ep[i] > ne -> ne = ep[i] :: else -> skip fi
 #ifdef SURE
-          :: else -> skip   /* no answer is lost */
+          :: else -> skip   /* no response is lost */
 #else
           :: skip
 #endif
@@ -158,7 +159,7 @@ init { atomic {
   byte q = 0;
   do :: q < N -> fmt[q] = true; q++ :: else -> break od; q = 0;
   do :: q < C -> run Client(); q++ :: else -> break od;
-  /* masters may start with different counters (an earlier quorum was {0,1}) */
+  /* servers may start with different counters (an earlier quorum was {0,1}) */
 #ifdef SKEWED
   cnt[0] = 2; cnt[1] = 2; issuedmax = 2; used[2] = true;
 #endif

@@ -1,24 +1,22 @@
-/* restore.pml - a lease on N independent masters (Redlock) outlives that a majority of them restarts empty, one after the
- * other: a renewal that a majority confirms writes the entry back on the masters that lack it.
+/* Keeping a Redlock lease while the servers restart empty, one after another. Once a majority has
+ * confirmed a renewal, the holder restores its entry on the servers that lack it.
  *
- * The holder A has token 1.  It renews early, late or not at all, does not know when its time is over, and may ask for its lease
- * again; its messages are late or get lost.  Of those that write back, one to each master may be under way for any time.  B takes
- * the lock as V 3 of redlock.pml has it.  Time passes here: an entry lives for TTL ticks.
+ * Holder A has token 1. It renews at arbitrary times, ignores its deadline and may retry Acquire.
+ * Its messages can be lost, and one restore per server can be delayed indefinitely. Client B
+ * acquires as in redlock.pml with V 3. An entry expires after TTL ticks.
  *
- * RESTORE 0 nothing is written back
- * RESTORE 1 what a majority has confirmed, where the lock is free, until the confirmed time is over   <- the protocol proposed
- *           (counted from before the first request; at the master from its own answer)
- * RESTORE 2 as 1, also over an entry of another
- * RESTORE 3 as 1, before a majority has confirmed
- * RESTORE 4 as 1, for a whole TTL from when it arrives, however late
+ * RESTORE 0  never restore
+ * RESTORE 1  restore where the lock is free, until the confirmed deadline; this is Piton's protocol
+ * RESTORE 2  like 1, but overwrite another holder's entry
+ * RESTORE 3  like 1, but before a majority has confirmed
+ * RESTORE 4  like 1, but for a full TTL from when the message arrives
+ * COUNTED    a restored entry counts as a vote when A retries Acquire
+ * CRASH k    servers restart empty k times; repair is one step (redlock.pml has the details)
+ * SPACED     a server restarts only between renewals, after one has reached every server
  *
- * COUNTED : what was written back counts as an acknowledgement when A asks again
- * CRASH k : masters restart empty k times and are repaired at some time, in one step (redlock.pml has its parts)
- * SPACED  : the next one restarts only when the last confirmed renewal found, or put, the entry on all masters, and none is
- *           under way
- *
- * Properties: tokens grow, and A's is not handed out again when a greater one was.  What is written back takes nothing from a
- * holder.  SPACED, or without CRASH: one holder at a time, and no renewal of A is confirmed when a greater token was handed out.
+ * Properties: tokens increase, A's token is not granted again after a greater one, and a restore
+ * never displaces a holder. With SPACED or without CRASH, there is also one holder at a time, and
+ * A cannot renew after a greater token has been issued.
  */
 #ifndef RESTORE
 #define RESTORE 1
@@ -54,17 +52,17 @@
 
 byte now = 0;
 byte own[N], ends[N], cnt[N], ep[N];
-bool fmt[N], ack[N];        /* ack: the entry counts when its holder asks again */
-byte late[N];               /* a message that writes back: until when; 0: none */
-byte trustA, trustB;        /* ghost: until when they hold */
-byte issued = 1;            /* ghost: the greatest token that was handed out */
-bool asking;                /* ghost: a renewal is under way */
-bool everywhere = true;     /* ghost: the last one found or put the entry on all masters, and none has restarted since */
+bool fmt[N], ack[N];        /* the server is initialized; its entry counts as a vote */
+byte late[N];               /* expiry time in a delayed restore message, or 0 */
+byte deadlineA, deadlineB;  /* ghost: lease deadlines */
+byte issued = 1;            /* ghost: greatest token issued */
+bool renewing;              /* ghost: a renewal is in flight */
+bool everywhere = true;     /* ghost: the last renewal reached all servers; none restarted since */
 
 inline put(k, until) {
   if
   :: fmt[k] && until > now && (own[k] == 0 || RESTORE == 2) ->
-       assert(!(own[k] > A && trustB > now));
+       assert(!(own[k] > A && deadlineB > now));
        own[k] = A; ends[k] = until; ack[k] = COUNTED;
        if :: cnt[k] == 0 -> cnt[k] = 1 :: else -> skip fi
   :: else -> skip
@@ -100,10 +98,10 @@ inline repair(k) {
 }
 
 proctype Holder() {
-  byte r, s, k, n; byte at[N];      /* at: when the master said that the lock is free, + 1 */
+  byte r, s, k, n; byte at[N];      /* at: 1 + the time at which the server reported a free lock */
   do
   :: r < R ->
-     atomic { r++; s = now; n = 0; k = 0; asking = true }
+     atomic { r++; s = now; n = 0; k = 0; renewing = true }
      do
      :: k < N -> atomic {
           if
@@ -119,28 +117,28 @@ proctype Holder() {
      atomic { k = 0;
        if
        :: n >= MAJ && s + TTL > now ->
-            assert(!ONE || issued == 1 && trustB <= now);
-            trustA = s + TTL; n = 0;
+            assert(!ONE || issued == 1 && deadlineB <= now);
+            deadlineA = s + TTL; n = 0;
             do
             :: k < N ->
 #if RESTORE == 1 || RESTORE == 2 || RESTORE == 4
                  if :: at[k] > 0 -> send(k, at[k] - 1 + s + TTL - now) :: else -> skip fi;
 #endif
-                 if :: fmt[k] && (own[k] == A && ends[k] >= trustA || RESTORE == 0) -> n++ :: else -> skip fi; k++
+                 if :: fmt[k] && (own[k] == A && ends[k] >= deadlineA || RESTORE == 0) -> n++ :: else -> skip fi; k++
             :: else -> break
             od;
             everywhere = (n == N)
        :: else -> skip
-       fi; asking = false; s = 0; n = 0; k = 0; do :: k < N -> at[k] = 0; k++ :: else -> break od; k = 0 }
-  :: atomic { do :: k < N -> if :: own[k] == A && ack[k] -> n++ :: else -> skip fi; k++ :: else -> break od; /* asks again */
+       fi; renewing = false; s = 0; n = 0; k = 0; do :: k < N -> at[k] = 0; k++ :: else -> break od; k = 0 }
+  :: atomic { do :: k < N -> if :: own[k] == A && ack[k] -> n++ :: else -> skip fi; k++ :: else -> break od; /* retry Acquire */
               assert(n < MAJ || issued == 1); n = 0; k = 0 }
-  :: r < R -> atomic { trustA = 0; do :: k < N -> if :: own[k] == A -> own[k] = 0; ends[k] = 0; ack[k] = false :: else -> skip fi; k++ :: else -> break od; /* gives it back */
+  :: r < R -> atomic { deadlineA = 0; do :: k < N -> if :: own[k] == A -> own[k] = 0; ends[k] = 0; ack[k] = false :: else -> skip fi; k++ :: else -> break od; /* release */
               k = 0; r = R }
   od
 }
 
 proctype Other() {
-  byte r, s, k, n, t; byte got[N];  /* got: the epoch in which it was granted, + 1 */
+  byte r, s, k, n, t; byte got[N];  /* got: 1 + the epoch of the server's grant */
   do
   :: r < C ->
      atomic { r++; s = now }
@@ -166,12 +164,12 @@ proctype Other() {
         od;
         atomic {
           if
-          :: n >= MAJ && s + TTL > now -> assert(t > issued); issued = t; trustB = s + TTL; assert(!ONE || trustA <= now)
+          :: n >= MAJ && s + TTL > now -> assert(t > issued); issued = t; deadlineB = s + TTL; assert(!ONE || deadlineA <= now)
           :: else -> skip
           fi }
      :: else -> skip
      fi;
-     atomic { trustB = 0; k = 0; /* gives back */
+     atomic { deadlineB = 0; k = 0; /* release */
        do :: k < N -> if :: own[k] == A + r -> own[k] = 0; ends[k] = 0 :: else -> skip fi; k++ :: else -> break od;
        k = 0; do :: k < N -> got[k] = 0; k++ :: else -> break od; t = 0; n = 0; s = 0; k = 0 }
   od
@@ -183,10 +181,10 @@ proctype World() {
   :: atomic { now < TIME -> now++; j = 0;
        do :: j < N -> if :: ends[j] <= now -> own[j] = 0; ends[j] = 0; ack[j] = false :: else -> skip fi;
             if :: late[j] <= now && RESTORE != 4 -> late[j] = 0 :: else -> skip fi; j++ :: else -> break od; j = 0;
-       if :: trustA <= now -> trustA = 0 :: else -> skip fi; if :: trustB <= now -> trustB = 0 :: else -> skip fi }
+       if :: deadlineA <= now -> deadlineA = 0 :: else -> skip fi; if :: deadlineB <= now -> deadlineB = 0 :: else -> skip fi }
   :: atomic {
 #ifdef SPACED
-       c < CRASH && everywhere && !asking -> everywhere = false;
+       c < CRASH && everywhere && !renewing -> everywhere = false;
 #else
        c < CRASH ->
 #endif
@@ -204,6 +202,6 @@ proctype World() {
 init { atomic {
   byte q = 0;
   do :: q < N -> fmt[q] = true; own[q] = A; ends[q] = TTL; cnt[q] = 1; ack[q] = true; q++ :: else -> break od;
-  trustA = TTL;
+  deadlineA = TTL;
   run Holder(); run Other(); run World()
 } }
