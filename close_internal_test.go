@@ -3,27 +3,27 @@ package piton
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
-// granting grants everything.
-type granting struct{ n atomic.Int64 }
+type alwaysGrant struct{ n atomic.Int64 }
 
-func (c *granting) Acquire(_ context.Context, r Request) (Grant, error) {
+func (c *alwaysGrant) Acquire(_ context.Context, r Request) (Grant, error) {
 	return Grant{Fence: Fence{Lock: r.Lock, Holder: r.Holder, Token: Token(c.n.Add(1))}, TTL: r.TTL}, nil
 }
-func (c *granting) Renew(_ context.Context, g Grant) (Grant, error) { return g, nil }
-func (c *granting) Release(context.Context, Grant) error            { return nil }
+func (c *alwaysGrant) Renew(_ context.Context, g Grant) (Grant, error) { return g, nil }
+func (c *alwaysGrant) Release(context.Context, Grant) error            { return nil }
 
-// A lease that is granted while Close begins is ended like all others. The heartbeat's
-// mutex is held for a moment, so that the lease is on the way between the two.
-func TestCloseEndsALeaseThatIsJustGranted(t *testing.T) {
+// Close races with a lease that has been counted but not yet scheduled. Holding the scheduler's
+// mutex stops the acquisition at that point.
+func TestCloseRacesWithGrant(t *testing.T) {
 	dead, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 1000 {
-		l, err := New(&granting{}, WithTTL(time.Minute))
+		l, err := New(&alwaysGrant{}, WithTTL(time.Minute))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,16 +33,16 @@ func TestCloseEndsALeaseThatIsJustGranted(t *testing.T) {
 			lease, _ := l.Acquire(context.Background(), "a")
 			got <- lease
 		}()
-		for busy := 0; busy < 2; { // until the lease has been counted
+		for active := 0; active < 2; runtime.Gosched() { // the acquisition and its lease
 			l.tasks.mu.Lock()
-			busy = l.tasks.active
+			active = l.tasks.active
 			l.tasks.mu.Unlock()
 		}
 		l.scheduler.mu.Unlock()
 		_ = l.Close(dead)
 		if lease := <-got; lease != nil {
 			if err := lease.Err(); !errors.Is(err, ErrClosed) {
-				t.Fatalf("Close has returned, a lease was handed out, and its Err is %v", err)
+				t.Fatalf("Close has returned, a lease was returned, and its Err is %v", err)
 			}
 			_ = lease.Release(context.Background())
 		}

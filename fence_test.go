@@ -15,7 +15,7 @@ var oddNames = []string{
 	strings.Repeat("x", 512), strings.Repeat("é", 256),
 }
 
-func TestFencesSurviveTheirText(t *testing.T) {
+func TestFenceStringRoundTrip(t *testing.T) {
 	for _, lock := range oddNames {
 		for _, token := range []piton.Token{1, 1764590000000, piton.MaxToken} {
 			f := piton.Fence{Lock: lock, Token: token, Holder: "8d3f\"é"}
@@ -32,7 +32,7 @@ func TestFencesSurviveTheirText(t *testing.T) {
 	}
 }
 
-func TestParseFenceSaysWhatIsWrong(t *testing.T) {
+func TestParseFenceErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                "not an integer",
 		"x":                               "not an integer",
@@ -60,7 +60,7 @@ func TestParseFenceSaysWhatIsWrong(t *testing.T) {
 	} {
 		f, err := piton.ParseFence(text)
 		if err == nil || !strings.Contains(err.Error(), want) || f != (piton.Fence{}) {
-			t.Errorf("%.40q: %v, %v; want an error that says %q", text, f, err, want)
+			t.Errorf("%.40q: %v, %v; want an error containing %q", text, f, err, want)
 		}
 		if err != nil && len(err.Error()) > 400 {
 			t.Errorf("an error of %d bytes", len(err.Error()))
@@ -98,7 +98,7 @@ func TestValidateLock(t *testing.T) {
 	}
 }
 
-func TestNoLeaseInAnyContext(t *testing.T) {
+func TestContextWithoutLease(t *testing.T) {
 	if f, ok := piton.FenceFromContext(context.Background()); ok || f != (piton.Fence{}) {
 		t.Errorf("fence %v from an empty context", f)
 	}
@@ -107,13 +107,13 @@ func TestNoLeaseInAnyContext(t *testing.T) {
 	}
 }
 
-func TestErrorsAreFoundWithTheirCauses(t *testing.T) {
+func TestErrorWrapping(t *testing.T) {
 	driver := errors.New("driver says no")
 	fence, mark := piton.Fence{Lock: "a", Token: 4, Holder: "h"}, piton.Fence{Lock: "a", Token: 9, Holder: "i"}
 	for _, c := range []struct {
-		err  error
-		is   []error
-		says []string
+		err      error
+		is       []error
+		contains []string
 	}{
 		{&piton.HeldError{Lock: "a", Owner: "db-1", Token: 4}, []error{piton.ErrHeld}, []string{`"a"`, `"db-1"`, "token 4"}},
 		{&piton.LostError{Lock: "a", Token: 4, Holder: "h", Reason: piton.ReasonTaken, By: 9, Err: driver}, []error{piton.ErrLost, driver}, []string{`"a"`, "token 4", "holder h", "taken", "token 9", "driver says no"}},
@@ -126,9 +126,9 @@ func TestErrorsAreFoundWithTheirCauses(t *testing.T) {
 				t.Errorf("%v is not found in %v", want, wrapped)
 			}
 		}
-		for _, part := range c.says {
+		for _, part := range c.contains {
 			if !strings.Contains(wrapped.Error(), part) {
-				t.Errorf("%q does not say %q", wrapped, part)
+				t.Errorf("%q does not contain %q", wrapped, part)
 			}
 		}
 	}

@@ -11,16 +11,14 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-const ttl = 30 * time.Second
-
 func TestHeartbeatKeepsTheLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		lease := acquire(t, newLocker(t, c), "a")
 		token := lease.Token()
 		lowest := ttl
 		for range 600 {
-			pass(time.Second)
+			advance(time.Second)
 			lowest = min(lowest, remaining(t, c, "a"))
 		}
 		if err := lease.Err(); err != nil || lease.Token() != token {
@@ -36,10 +34,9 @@ func TestHeartbeatKeepsTheLease(t *testing.T) {
 	})
 }
 
-// The signal doesn't wait for a call that hangs.
-func TestLossIsSignalledWhileTheRenewalHangs(t *testing.T) {
+func TestLeaseExpiresWhileRenewalHangs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(context.Context, int, piton.Grant, renewCall) (piton.Grant, error) {
 			hang(5 * time.Minute)
 			return piton.Grant{}, errNetwork
@@ -52,7 +49,7 @@ func TestLossIsSignalledWhileTheRenewalHangs(t *testing.T) {
 			granted <- time.Now()
 			release(t, next)
 		}()
-		took, lost := lostAfter(t, lease)
+		took, lost := waitForLoss(t, lease)
 		ended := time.Now()
 		if lost.Reason != piton.ReasonExpired || took >= ttl || took < ttl-time.Second {
 			t.Errorf("lost after %v: %v; want expired just before %v", took, lost, ttl)
@@ -63,25 +60,24 @@ func TestLossIsSignalledWhileTheRenewalHangs(t *testing.T) {
 	})
 }
 
-// Every renewal fails; the work ends early, at two thirds of the TTL.
+// The lease is lost at two thirds of the TTL, which leaves time to roll back.
 func TestTwoFailedHeartbeatsEndTheLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(context.Context, int, piton.Grant, renewCall) (piton.Grant, error) {
 			return piton.Grant{}, errNetwork
 		}
 		lease := acquire(t, newLocker(t, c), "a")
-		took, lost := lostAfter(t, lease)
+		took, lost := waitForLoss(t, lease)
 		if took != 20*time.Second || lost.Reason != piton.ReasonRenewal || !errors.Is(lost, errNetwork) {
 			t.Errorf("lost after %v: %v; want at 20s by two failed heartbeats, with the driver's error", took, lost)
 		}
 	})
 }
 
-// One failure is not a loss, and is tried again within a second.
-func TestOneFailedRenewalChangesNothing(t *testing.T) {
+func TestFailedRenewalIsRetried(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		var failed, retried atomic.Pointer[time.Time]
 		c.onRenew = func(ctx context.Context, n int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 			now := time.Now()
@@ -96,11 +92,11 @@ func TestOneFailedRenewalChangesNothing(t *testing.T) {
 		}
 		lease := acquire(t, newLocker(t, c), "a")
 		token := lease.Token()
-		pass(15 * time.Second)
+		advance(15 * time.Second)
 		if gap := retried.Load().Sub(*failed.Load()); gap > time.Second {
-			t.Errorf("the next try came after %v; want 1s or less", gap)
+			t.Errorf("the retry came after %v; want 1s or less", gap)
 		}
-		pass(10 * time.Minute)
+		advance(10 * time.Minute)
 		if lease.Err() != nil || lease.Token() != token {
 			t.Errorf("the lease is %v with token %d, was %d", lease.Err(), lease.Token(), token)
 		}
@@ -108,12 +104,12 @@ func TestOneFailedRenewalChangesNothing(t *testing.T) {
 	})
 }
 
-// A whole heartbeat fails, by errors or by hanging, and the next one succeeds.
-func TestOneFailedHeartbeatChangesNothing(t *testing.T) {
+// Every other heartbeat fails completely.
+func TestLeaseSurvivesOneFailedHeartbeat(t *testing.T) {
 	for name, fail := range map[string]func(){"errors": func() {}, "hangs": func() { hang(time.Hour) }} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := newTap()
+				c := newCoordinator()
 				start := time.Now()
 				c.onRenew = func(ctx context.Context, _ int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 					if beat := int(time.Since(start) / (ttl / 3)); beat%2 == 1 {
@@ -123,7 +119,7 @@ func TestOneFailedHeartbeatChangesNothing(t *testing.T) {
 					return call(ctx)
 				}
 				lease := acquire(t, newLocker(t, c), "a")
-				pass(10 * time.Minute)
+				advance(10 * time.Minute)
 				if err := lease.Err(); err != nil {
 					t.Error(err)
 				}
@@ -133,15 +129,15 @@ func TestOneFailedHeartbeatChangesNothing(t *testing.T) {
 	}
 }
 
-func TestNotYoursEndsTheLeaseAtOnce(t *testing.T) {
+func TestRefusedRenewalEndsLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		lease := acquire(t, newLocker(t, c), "a")
 		if ok, err := c.Break(t.Context(), "a", lease.Token()); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
 		other := acquire(t, newLocker(t, c.Coordinator), "a")
-		took, lost := lostAfter(t, lease)
+		took, lost := waitForLoss(t, lease)
 		if took != ttl/3 || lost.Reason != piton.ReasonTaken || lost.By != other.Token() {
 			t.Errorf("lost after %v: %v; want at the first heartbeat, taken by token %d", took, lost, other.Token())
 		}
@@ -149,26 +145,24 @@ func TestNotYoursEndsTheLeaseAtOnce(t *testing.T) {
 	})
 }
 
-// A grant that is gone although its time is not over did not expire: somebody
-// broke it, or the coordinator forgot it.
-func TestAMissingGrantIsNotCalledExpired(t *testing.T) {
+func TestBrokenLockIsReportedAsMissing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		l := newLocker(t, c)
 		lease := acquire(t, l, "a")
 		if ok, err := c.Break(t.Context(), "a", lease.Token()); !ok || err != nil {
 			t.Fatal(ok, err)
 		}
-		if took, lost := lostAfter(t, lease); took != ttl/3 || lost.Reason != piton.ReasonMissing {
+		if took, lost := waitForLoss(t, lease); took != ttl/3 || lost.Reason != piton.ReasonMissing {
 			t.Errorf("lost after %v: %v; want at the first heartbeat, %q", took, lost, piton.ReasonMissing)
 		}
 	})
 }
 
-// A success that comes after its attempt was given up still counts from when it was sent.
-func TestALateSuccessCounts(t *testing.T) {
+// A success that arrives after its timeout extends the lease from when it was sent.
+func TestLateRenewalExtendsLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(ctx context.Context, n int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 			g, err := call(ctx)
 			if n <= 2 {
@@ -177,32 +171,32 @@ func TestALateSuccessCounts(t *testing.T) {
 			return g, err
 		}
 		lease := acquire(t, newLocker(t, c), "a")
-		pass(2*ttl/3 + 2*time.Second) // sent at 10 s, answered at 21 s
+		advance(2*ttl/3 + 2*time.Second) // sent at 10 s, response at 21 s
 		left := time.Until(lease.Until())
 		if want := 18 * time.Second; left < want-time.Second || left > want {
 			t.Errorf("%v left at 22 s; want the TTL from the sending at 10 s, %v with the margin", left, want)
 		}
 		release(t, lease)
-		pass(ttl)
+		advance(ttl)
 	})
 }
 
-// The machine slept; timers stood still, the lease did not.
-func TestSleepOfTheMachineEndsTheLease(t *testing.T) {
+// Timers stop during a suspend, but the coordinator's clock does not.
+func TestSuspendExpiresLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var slept atomic.Int64
 		start := time.Now()
 		boot := func() (time.Duration, bool) { return time.Since(start) + time.Duration(slept.Load()), true }
-		c := newTap()
+		c := newCoordinator()
 		l := newLocker(t, c, piton.WithBootClock(boot), piton.WithTTL(10*time.Second))
 		lease := acquire(t, l, "a")
 		slept.Store(int64(time.Minute))
-		if took, lost := lostAfter(t, lease); took > time.Second || lost.Reason != piton.ReasonExpired {
-			t.Errorf("signalled %v after waking up: %v; want within 1s", took, lost)
+		if took, lost := waitForLoss(t, lease); took > time.Second || lost.Reason != piton.ReasonExpired {
+			t.Errorf("signaled %v after waking up: %v; want within 1s", took, lost)
 		}
 		next := acquire(t, l, "b")
 		slept.Store(int64(time.Hour))
-		pass(time.Millisecond) // for which a reading of the boot clock stands
+		advance(time.Millisecond) // the boot clock is cached for this long
 		if err := next.Err(); !errors.Is(err, piton.ErrLost) {
 			t.Errorf("right after waking up Err is %v; want lost", err)
 		}
@@ -210,32 +204,31 @@ func TestSleepOfTheMachineEndsTheLease(t *testing.T) {
 }
 
 // LostIsFinal
-func TestALostLeaseStaysLost(t *testing.T) {
+func TestLostLeaseStaysLost(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		hold := make(chan struct{})
 		c.onRenew = func(ctx context.Context, _ int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 			<-hold
 			return call(context.WithoutCancel(ctx))
 		}
 		lease := acquire(t, newLocker(t, c), "a")
-		_, lost := lostAfter(t, lease)
-		close(hold) // the coordinator, whose clock has 2 % more to go, renews after all
-		pass(time.Second)
+		_, lost := waitForLoss(t, lease)
+		close(hold) // succeeds, because the grant outlasts the deadline by the drift margin
+		advance(time.Second)
 		if lease.Err() != error(lost) || lease.Until().After(time.Now()) {
 			t.Errorf("after the late renewal Err is %v until %v", lease.Err(), lease.Until())
 		}
 		if err := lease.Release(t.Context()); err != error(lost) {
-			t.Errorf("Release says %v; want the loss", err)
+			t.Errorf("Release = %v; want the loss", err)
 		}
-		pass(ttl)
+		advance(ttl)
 	})
 }
 
-// However slow the coordinator is, what hangs is bounded.
-func TestManyLeasesNeedNoGoroutineEach(t *testing.T) {
+func TestNoGoroutinePerLease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		l := newLocker(t, c)
 		const leases = 500
 		held := make([]*piton.Lease, leases)
@@ -245,7 +238,7 @@ func TestManyLeasesNeedNoGoroutineEach(t *testing.T) {
 		}
 		most := 0
 		for range 300 {
-			pass(100 * time.Millisecond)
+			advance(100 * time.Millisecond)
 			most = max(most, runtime.NumGoroutine())
 		}
 		if most > before+70 {
@@ -260,10 +253,9 @@ func TestManyLeasesNeedNoGoroutineEach(t *testing.T) {
 	})
 }
 
-// Renewals that hang don't keep those of other leases from being sent.
-func TestHungRenewalsHoldUpNoOther(t *testing.T) {
+func TestHungRenewalsDoNotStarveOthers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(ctx context.Context, _ int, g piton.Grant, call renewCall) (piton.Grant, error) {
 			if g.Lock != "good" {
 				hang(time.Hour)
@@ -275,7 +267,7 @@ func TestHungRenewalsHoldUpNoOther(t *testing.T) {
 			acquire(t, l, "hung "+time.Duration(i).String())
 		}
 		good := acquire(t, l, "good")
-		pass(5 * time.Minute)
+		advance(5 * time.Minute)
 		if err := good.Err(); err != nil {
 			t.Error(err)
 		}
@@ -284,7 +276,7 @@ func TestHungRenewalsHoldUpNoOther(t *testing.T) {
 }
 
 type batcher struct {
-	*tap
+	*hookedCoordinator
 	sizes chan int
 	drop  func(call int) bool
 	calls atomic.Int64
@@ -304,20 +296,20 @@ func (b *batcher) RenewBatch(ctx context.Context, grants []piton.Grant) []piton.
 	return results
 }
 
-func TestRenewalsGoInBatches(t *testing.T) {
+func TestRenewalsAreBatched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := &batcher{tap: newTap(), sizes: make(chan int, 10_000), drop: func(n int) bool { return n == 2 }}
+		c := &batcher{hookedCoordinator: newCoordinator(), sizes: make(chan int, 10_000), drop: func(n int) bool { return n == 2 }}
 		l := newLocker(t, c)
 		const leases = 1000
 		held := make([]*piton.Lease, leases)
 		for i := range held {
 			held[i] = acquire(t, l, "lock "+time.Duration(i).String())
-			pass(time.Millisecond / 2)
+			advance(time.Millisecond / 2)
 		}
 		if _, err := c.Break(t.Context(), held[7].Fence().Lock, held[7].Token()); err != nil {
 			t.Fatal(err)
 		}
-		pass(10 * ttl)
+		advance(10 * ttl)
 		for i, lease := range held {
 			if err := lease.Err(); (err != nil) != (i == 7) {
 				t.Fatalf("lease %d: %v", i, err)
@@ -340,14 +332,13 @@ func TestRenewalsGoInBatches(t *testing.T) {
 	})
 }
 
-// A lease that was broken since its last heartbeat, and whose lock is free again, is released
-// without a word; who asks before is told.
+// Confirm detects a lock that was broken after the last heartbeat, which Release alone would miss.
 func TestConfirm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		l := newLocker(t, c)
 		kept, broken, closed, late := acquire(t, l, "kept"), acquire(t, l, "broken"), acquire(t, l, "closed"), acquire(t, l, "late")
-		pass(ttl / 6)
+		advance(ttl / 6)
 		if err := kept.Confirm(t.Context()); err != nil || remaining(t, c, "kept") != ttl {
 			t.Errorf("a lease that is held: %v, %v left; want it renewed", err, remaining(t, c, "kept"))
 		}
@@ -367,7 +358,7 @@ func TestConfirm(t *testing.T) {
 			return piton.Grant{}, errNetwork
 		}
 		if err := kept.Confirm(t.Context()); !errors.Is(err, piton.ErrUnavailable) || !errors.Is(err, errNetwork) || kept.Err() != nil {
-			t.Errorf("without an answer: %v, and the lease: %v", err, kept.Err())
+			t.Errorf("during an outage: %v, and the lease: %v", err, kept.Err())
 		}
 		c.onRenew = nil
 		ended, cancel := context.WithCancel(t.Context())
@@ -375,7 +366,7 @@ func TestConfirm(t *testing.T) {
 		_ = l.Close(ended)
 		missing("broken after the Locker was closed", closed)
 		if err := late.Confirm(t.Context()); err != nil || time.Until(late.Until()) > ttl*5/6 {
-			t.Errorf("held after the Locker was closed: %v, trusted for %v; want no more than before", err, time.Until(late.Until()))
+			t.Errorf("held after the Locker was closed: %v, valid for %v; want no more than before", err, time.Until(late.Until()))
 		}
 		release(t, kept)
 		release(t, late)
@@ -384,4 +375,83 @@ func TestConfirm(t *testing.T) {
 		}
 		_ = closed.Release(t.Context())
 	})
+}
+
+func TestRenewalCanShortenDeadline(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCoordinator()
+		c.onRenew = func(ctx context.Context, n int, g piton.Grant, call renewCall) (piton.Grant, error) {
+			if n > 1 {
+				<-ctx.Done() // an outage
+				return piton.Grant{}, ctx.Err()
+			}
+			g.TTL = 2 * time.Second
+			return c.Coordinator.Renew(ctx, g)
+		}
+		lease := acquire(t, newLocker(t, c, piton.WithTTL(30*time.Second), piton.WithHeartbeat(time.Second)), "a")
+		advance(1001 * time.Millisecond)
+		if valid, left := time.Until(lease.Until()), remaining(t, c, "a"); valid > left || valid <= 0 {
+			t.Errorf("valid for %v; the coordinator's lease has %v left", valid, left)
+		}
+		advance(2 * time.Second)
+		if lease.Err() == nil || remaining(t, c, "a") > 0 {
+			t.Error("the lease outlived the grant")
+		}
+		_ = lease.Release(t.Context())
+	})
+}
+
+func TestRenewalResponseIsValidated(t *testing.T) {
+	for name, test := range map[string]struct {
+		response piton.Grant
+		kept     bool
+	}{
+		"no fence":      {piton.Grant{TTL: ttl}, true},
+		"another fence": {piton.Grant{Fence: piton.Fence{Lock: "b", Token: 99, Holder: "x"}, TTL: ttl}, true},
+		"no time":       {piton.Grant{}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				c := newCoordinator()
+				c.onRenew = func(ctx context.Context, _ int, _ piton.Grant, call renewCall) (piton.Grant, error) {
+					_, err := call(ctx)
+					return test.response, err
+				}
+				lease := acquire(t, newLocker(t, c), "a")
+				fence := lease.Fence()
+				advance(2 * ttl)
+				if lease.Fence() != fence || (lease.Err() == nil) != test.kept {
+					t.Errorf("fence %v after %v, %v", lease.Fence(), fence, lease.Err())
+				}
+				_ = lease.Release(t.Context())
+			})
+		})
+	}
+}
+
+// Every valid heartbeat interval keeps the lease despite network latency.
+func TestHeartbeatIntervalsTolerateLatency(t *testing.T) {
+	for _, ttl := range []time.Duration{time.Second, 2 * time.Second, 10 * time.Second, 30 * time.Second} {
+		for _, beat := range []time.Duration{0, ttl / 10, ttl / 2} {
+			bubble(t, func(t *testing.T) {
+				c := newCoordinator()
+				c.onRenew = func(ctx context.Context, n int, _ piton.Grant, call renewCall) (piton.Grant, error) {
+					hang(time.Duration(50+n*37%50) * time.Millisecond)
+					g, err := call(ctx)
+					hang(time.Duration(50+n*53%50) * time.Millisecond)
+					return g, err
+				}
+				opts := []piton.Option{piton.WithTTL(ttl)}
+				if beat > 0 {
+					opts = append(opts, piton.WithHeartbeat(beat))
+				}
+				lease := acquire(t, newLocker(t, c, opts...), "a")
+				advance(20 * ttl)
+				if lease.Err() != nil {
+					t.Errorf("TTL %v, heartbeat %v: %v", ttl, beat, lease.Err())
+				}
+				release(t, lease)
+			})
+		}
+	}
 }

@@ -12,16 +12,18 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-// tap sits between a Locker and a coordinator. A nil hook passes the call on; a
-// hook gets the number of the call, from 1, and the call itself.
-type tap struct {
+const ttl = 30 * time.Second // the default
+
+// A hookedCoordinator counts the calls to a memlock coordinator and lets a test intercept them.
+// Each hook receives the 1-based call number and a function that makes the real call.
+type hookedCoordinator struct {
 	*memlock.Coordinator
 	onAcquire func(ctx context.Context, n int, r piton.Request, call acquireCall) (piton.Grant, error)
 	onRenew   func(ctx context.Context, n int, g piton.Grant, call renewCall) (piton.Grant, error)
 	onRelease func(ctx context.Context, n int, g piton.Grant, call releaseCall) error
 
-	mu                          sync.Mutex
-	acquires, renewals, release int
+	mu                           sync.Mutex
+	acquires, renewals, releases int
 }
 
 type (
@@ -30,20 +32,20 @@ type (
 	releaseCall func(context.Context) error
 )
 
-func (t *tap) next(counter *int) int {
+func (t *hookedCoordinator) next(counter *int) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	*counter++
 	return *counter
 }
 
-func (t *tap) count(counter *int) int {
+func (t *hookedCoordinator) count(counter *int) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return *counter
 }
 
-func (t *tap) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
+func (t *hookedCoordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
 	n := t.next(&t.acquires)
 	call := func(ctx context.Context) (piton.Grant, error) { return t.Coordinator.Acquire(ctx, r) }
 	if t.onAcquire == nil {
@@ -52,7 +54,7 @@ func (t *tap) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error)
 	return t.onAcquire(ctx, n, r, call)
 }
 
-func (t *tap) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
+func (t *hookedCoordinator) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 	n := t.next(&t.renewals)
 	call := func(ctx context.Context) (piton.Grant, error) { return t.Coordinator.Renew(ctx, g) }
 	if t.onRenew == nil {
@@ -61,8 +63,8 @@ func (t *tap) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 	return t.onRenew(ctx, n, g, call)
 }
 
-func (t *tap) Release(ctx context.Context, g piton.Grant) error {
-	n := t.next(&t.release)
+func (t *hookedCoordinator) Release(ctx context.Context, g piton.Grant) error {
+	n := t.next(&t.releases)
 	call := func(ctx context.Context) error { return t.Coordinator.Release(ctx, g) }
 	if t.onRelease == nil {
 		return call(ctx)
@@ -72,14 +74,14 @@ func (t *tap) Release(ctx context.Context, g piton.Grant) error {
 
 var errNetwork = errors.New("connection reset by peer")
 
-// hang ignores its context, as a stalled socket does.
+// hang blocks without honoring any context, like a stalled socket.
 func hang(d time.Duration) { time.Sleep(d) }
 
-// pass lets the bubble's time go on.
-func pass(d time.Duration) { time.Sleep(d) }
+// advance moves the fake clock forward.
+func advance(d time.Duration) { time.Sleep(d) }
 
-// bubble runs a test in synctest time, where every sleep is exact. At the end it
-// lets all that hangs return; what is left then is a leak, which fails the test.
+// bubble runs f under synctest. Afterward it advances time until all hung calls have returned, so
+// any goroutine that remains is a leak and fails the test.
 func bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -88,10 +90,9 @@ func bubble(t *testing.T, f func(t *testing.T)) {
 	})
 }
 
-func newTap() *tap { return &tap{Coordinator: memlock.New()} }
+func newCoordinator() *hookedCoordinator { return &hookedCoordinator{Coordinator: memlock.New()} }
 
-// newLocker closes the Locker when the test ends and fails it if that leaves
-// anything in use.
+// newLocker returns a Locker that must close cleanly at the end of the test.
 func newLocker(t *testing.T, c piton.Coordinator, opts ...piton.Option) *piton.Locker {
 	t.Helper()
 	l, err := piton.New(c, append([]piton.Option{piton.WithBootClock(nil)}, opts...)...)
@@ -133,8 +134,17 @@ func remaining(t *testing.T, c piton.Inspector, lock string) time.Duration {
 	return held.Remaining
 }
 
-// lostAfter waits for the end of the lease and returns how long that took.
-func lostAfter(t *testing.T, lease *piton.Lease) (time.Duration, *piton.LostError) {
+func isHeld(t *testing.T, c piton.Inspector, lock string) bool {
+	t.Helper()
+	_, ok, err := c.Get(context.Background(), lock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ok
+}
+
+// waitForLoss waits until the lease is lost and returns how long that took.
+func waitForLoss(t *testing.T, lease *piton.Lease) (time.Duration, *piton.LostError) {
 	t.Helper()
 	start := time.Now()
 	<-lease.Done()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,17 +16,17 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// An observer may call back into the Locker: no lock is held while it is told.
-func TestObserversSeeTheLifeOfALease(t *testing.T) {
+// The observer calls back into the Locker, which would deadlock if a mutex were held.
+func TestObserverReceivesLifecycleEvents(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(ctx context.Context, n int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 			if n == 2 || n > 4 {
 				return piton.Grant{}, errNetwork
 			}
 			return call(ctx)
 		}
-		s := &storage{mark: piton.Fence{Lock: "a", Token: 50, Holder: "x"}}
+		s := &memGuard{mark: piton.Fence{Lock: "a", Token: 50, Holder: "x"}}
 		var l *piton.Locker
 		var mu sync.Mutex
 		var seen []piton.EventKind
@@ -58,7 +59,7 @@ func TestObserversSeeTheLifeOfALease(t *testing.T) {
 			piton.EventWaiting, piton.EventRepaired, piton.EventAcquired, piton.EventRenewed, piton.EventRenewalFailed, piton.EventRenewed,
 			piton.EventLost, piton.EventReleased,
 		}
-		synctest.Wait() // for those that are still being told
+		synctest.Wait() // for observer calls in progress
 		mu.Lock()
 		defer mu.Unlock()
 		kinds := slices.Compact(slices.Clone(seen))
@@ -69,7 +70,7 @@ func TestObserversSeeTheLifeOfALease(t *testing.T) {
 		}
 		for _, text := range []string{"piton: lost", "piton: repaired", "piton: renewal failed", "lock=a", errNetwork.Error()} {
 			if !strings.Contains(log.String(), text) {
-				t.Errorf("the log does not say %q:\n%s", text, log.String())
+				t.Errorf("the log does not contain %q:\n%s", text, log.String())
 			}
 		}
 		if first.Token >= lease.Token() {
@@ -78,22 +79,29 @@ func TestObserversSeeTheLifeOfALease(t *testing.T) {
 	})
 }
 
-func TestReleaseFromManyGoroutines(t *testing.T) {
+func TestObserverCanRetryRelease(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
-		l := newLocker(t, c)
-		lease := acquire(t, l, "a")
-		var all sync.WaitGroup
-		for range 20 {
-			all.Go(func() {
-				if err := lease.Release(t.Context()); err != nil {
-					t.Error(err)
-				}
-			})
+		c := newCoordinator()
+		var up atomic.Bool
+		c.onRelease = func(ctx context.Context, _ int, _ piton.Grant, call releaseCall) error {
+			if !up.Load() {
+				return errNetwork
+			}
+			return call(ctx)
 		}
-		all.Wait()
-		if n := c.count(&c.release); n != 1 {
-			t.Errorf("%d releases were sent; want 1", n)
+		var lease *piton.Lease
+		again := make(chan error, 1)
+		l := newLocker(t, c, piton.WithObserver(func(e piton.Event) {
+			if e.Kind == piton.EventReleaseFailed && !up.Swap(true) {
+				again <- lease.Release(t.Context())
+			}
+		}))
+		lease = acquire(t, l, "a")
+		if err := lease.Release(t.Context()); !errors.Is(err, piton.ErrUnavailable) {
+			t.Error(err)
+		}
+		if err := <-again; err != nil {
+			t.Errorf("the release from the observer: %v", err)
 		}
 	})
 }

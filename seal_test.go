@@ -11,15 +11,15 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// storage is a guard in memory.
-type storage struct {
+// memGuard is an in-memory guard that records its calls.
+type memGuard struct {
 	mu     sync.Mutex
 	mark   piton.Fence
 	seals  []piton.Fence
 	before func(ctx context.Context, n int) error
 }
 
-func (s *storage) Seal(ctx context.Context, f piton.Fence) error {
+func (s *memGuard) Seal(ctx context.Context, f piton.Fence) error {
 	s.mu.Lock()
 	s.seals = append(s.seals, f)
 	n := len(s.seals)
@@ -38,10 +38,10 @@ func (s *storage) Seal(ctx context.Context, f piton.Fence) error {
 	return nil
 }
 
-func TestEveryGuardIsSealedInOrderBeforeTheLeaseIsHandedOut(t *testing.T) {
+func TestAcquireSealsGuardsInOrder(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		first, second := &storage{}, &storage{}
-		first.before = func(context.Context, int) error { pass(time.Second); return nil }
+		first, second := &memGuard{}, &memGuard{}
+		first.before = func(context.Context, int) error { advance(time.Second); return nil }
 		second.before = func(ctx context.Context, _ int) error {
 			f, ok := piton.FenceFromContext(ctx)
 			left, alive := piton.TimeLeft(ctx)
@@ -53,7 +53,7 @@ func TestEveryGuardIsSealedInOrderBeforeTheLeaseIsHandedOut(t *testing.T) {
 			}
 			return nil
 		}
-		lease := acquire(t, newLocker(t, newTap(), piton.WithGuards(first, second)), "a")
+		lease := acquire(t, newLocker(t, newCoordinator(), piton.WithGuards(first, second)), "a")
 		if first.mark != lease.Fence() || second.mark != lease.Fence() {
 			t.Errorf("marks %v and %v; want %v", first.mark, second.mark, lease.Fence())
 		}
@@ -61,12 +61,12 @@ func TestEveryGuardIsSealedInOrderBeforeTheLeaseIsHandedOut(t *testing.T) {
 	})
 }
 
-// TokenHeals: the storage remembers what the coordinator forgot.
-func TestRepairLiftsTheTokenAboveEveryMark(t *testing.T) {
+// TokenHeals: the guards have seen tokens that the coordinator has lost.
+func TestRepairRaisesTokenAboveEveryMark(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		first, second, third := &storage{}, &storage{mark: piton.Fence{Lock: "a", Token: 500, Holder: "x"}}, &storage{mark: piton.Fence{Lock: "a", Token: 900, Holder: "y"}}
+		first, second, third := &memGuard{}, &memGuard{mark: piton.Fence{Lock: "a", Token: 500, Holder: "x"}}, &memGuard{mark: piton.Fence{Lock: "a", Token: 900, Holder: "y"}}
 		var repaired []error
-		c := newTap()
+		c := newCoordinator()
 		l := newLocker(t, c, piton.WithGuards(first, second, third), piton.WithObserver(func(e piton.Event) {
 			if e.Kind == piton.EventRepaired {
 				repaired = append(repaired, e.Err)
@@ -76,7 +76,7 @@ func TestRepairLiftsTheTokenAboveEveryMark(t *testing.T) {
 		if lease.Token() != 901 {
 			t.Errorf("token %d; want one above the highest mark, 900", lease.Token())
 		}
-		for _, s := range []*storage{first, second, third} {
+		for _, s := range []*memGuard{first, second, third} {
 			if s.mark != lease.Fence() {
 				t.Errorf("mark %v; want %v", s.mark, lease.Fence())
 			}
@@ -86,10 +86,10 @@ func TestRepairLiftsTheTokenAboveEveryMark(t *testing.T) {
 		}
 		for _, s := range first.seals {
 			if s.Holder != lease.Fence().Holder {
-				t.Errorf("the repair used another holder id: %v", s)
+				t.Errorf("the repair used another holder ID: %v", s)
 			}
 		}
-		pass(10 * time.Minute) // the heartbeat goes on with the new token
+		advance(10 * time.Minute) // the heartbeat continues with the new token
 		if err := lease.Err(); err != nil {
 			t.Error(err)
 		}
@@ -97,10 +97,10 @@ func TestRepairLiftsTheTokenAboveEveryMark(t *testing.T) {
 	})
 }
 
-// A renewal of the old token on the wire while the new one is granted is no loss.
+// A renewal of the old token that is in flight during a repair must not lose the lease.
 func TestRenewalsWaitForARepair(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onAcquire = func(ctx context.Context, n int, _ piton.Request, call acquireCall) (piton.Grant, error) {
 			g, err := call(ctx)
 			if n == 2 {
@@ -114,15 +114,15 @@ func TestRenewalsWaitForARepair(t *testing.T) {
 			}
 			return call(context.WithoutCancel(ctx))
 		}
-		s := &storage{mark: piton.Fence{Lock: "a", Token: 50, Holder: "x"}}
+		s := &memGuard{mark: piton.Fence{Lock: "a", Token: 50, Holder: "x"}}
 		s.before = func(_ context.Context, n int) error {
 			if n == 1 {
-				pass(12 * time.Second)
+				advance(12 * time.Second)
 			}
 			return nil
 		}
 		lease := acquire(t, newLocker(t, c, piton.WithGuards(s)), "a")
-		pass(5 * time.Minute)
+		advance(5 * time.Minute)
 		if len(s.seals) != 2 || lease.Err() != nil || s.seals[0].Holder != s.seals[1].Holder {
 			t.Errorf("seals %v, lease %v", s.seals, lease.Err())
 		}
@@ -130,11 +130,11 @@ func TestRenewalsWaitForARepair(t *testing.T) {
 	})
 }
 
-// OneHolderPerToken: the same number of another holder is stale, too.
-func TestRepairOfATwin(t *testing.T) {
+// OneHolderPerToken: a token that was sealed for another holder is stale.
+func TestRepairOfDuplicateToken(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		s := &storage{mark: piton.Fence{Lock: "a", Token: 1, Holder: "twin"}}
-		lease := acquire(t, newLocker(t, newTap(), piton.WithGuards(s)), "a")
+		s := &memGuard{mark: piton.Fence{Lock: "a", Token: 1, Holder: "twin"}}
+		lease := acquire(t, newLocker(t, newCoordinator(), piton.WithGuards(s)), "a")
 		if lease.Token() != 2 || s.mark != lease.Fence() {
 			t.Errorf("token %d, mark %v", lease.Token(), s.mark)
 		}
@@ -142,15 +142,14 @@ func TestRepairOfATwin(t *testing.T) {
 	})
 }
 
-// A holder that was superseded cannot repair itself back in.
-func TestOnlyWhoHoldsIsRepaired(t *testing.T) {
+func TestSupersededHolderCannotRepair(t *testing.T) {
 	for name, wait := range map[string]bool{"Acquire": true, "TryAcquire": false} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := newTap()
+				c := newCoordinator()
 				other := newLocker(t, c.Coordinator)
 				var next *piton.Lease
-				s := &storage{mark: piton.Fence{Lock: "a", Token: 10, Holder: "x"}}
+				s := &memGuard{mark: piton.Fence{Lock: "a", Token: 10, Holder: "x"}}
 				s.before = func(ctx context.Context, n int) error {
 					if n == 1 {
 						f, _ := piton.FenceFromContext(ctx)
@@ -168,7 +167,7 @@ func TestOnlyWhoHoldsIsRepaired(t *testing.T) {
 					if !errors.Is(err, piton.ErrHeld) {
 						t.Errorf("got %v; want held", err)
 					}
-					pass(2 * time.Minute)
+					advance(2 * time.Minute)
 					return
 				}
 				start := time.Now()
@@ -177,7 +176,7 @@ func TestOnlyWhoHoldsIsRepaired(t *testing.T) {
 					t.Errorf("granted after %v with token %d", took, lease.Token())
 				}
 				if s.seals[0].Holder == lease.Fence().Holder {
-					t.Error("the new acquisition uses the old holder id")
+					t.Error("the new acquisition uses the old holder ID")
 				}
 				release(t, lease)
 			})
@@ -185,18 +184,18 @@ func TestOnlyWhoHoldsIsRepaired(t *testing.T) {
 	}
 }
 
-func TestAStorageThatCannotBeSealed(t *testing.T) {
+func TestSealFailureReleasesLock(t *testing.T) {
 	errDisk := errors.New("disk is full")
-	for name, s := range map[string]*storage{
+	for name, s := range map[string]*memGuard{
 		"fails":           {before: func(context.Context, int) error { return errDisk }},
 		"absurd mark":     {mark: piton.Fence{Lock: "a", Token: piton.MaxToken - 5, Holder: "x"}},
 		"moves each time": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := newTap()
+				c := newCoordinator()
 				if s == nil {
-					s = &storage{}
+					s = &memGuard{}
 					s.before = func(context.Context, int) error {
 						s.mark.Token += 100
 						s.mark.Holder = "x"
@@ -215,10 +214,10 @@ func TestAStorageThatCannotBeSealed(t *testing.T) {
 	}
 }
 
-func TestASealThatHangs(t *testing.T) {
+func TestHungSealHonorsDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
-		s := &storage{before: func(context.Context, int) error { hang(time.Hour); return nil }}
+		c := newCoordinator()
+		s := &memGuard{before: func(context.Context, int) error { hang(time.Hour); return nil }}
 		l := newLocker(t, c, piton.WithGuards(s))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
@@ -226,7 +225,7 @@ func TestASealThatHangs(t *testing.T) {
 		if _, err := l.Acquire(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 2*time.Minute {
 			t.Errorf("after %v: %v", time.Since(start), err)
 		}
-		pass(time.Second)
+		advance(time.Second)
 		if _, held, _ := c.Get(t.Context(), "a"); held {
 			t.Error("the lock is still held")
 		}
@@ -236,17 +235,16 @@ func TestASealThatHangs(t *testing.T) {
 	})
 }
 
-// The lease is lost while it is being sealed: it is never handed out.
-func TestALeaseLostWhileSealing(t *testing.T) {
+func TestAcquireRestartsAfterLossDuringSeal(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newTap()
+		c := newCoordinator()
 		c.onRenew = func(_ context.Context, n int, _ piton.Grant, call renewCall) (piton.Grant, error) {
 			if n <= 5 {
 				return piton.Grant{}, errNetwork
 			}
 			return call(context.Background())
 		}
-		s := &storage{before: func(ctx context.Context, n int) error {
+		s := &memGuard{before: func(ctx context.Context, n int) error {
 			if n == 1 {
 				<-ctx.Done()
 				return ctx.Err()
@@ -261,16 +259,15 @@ func TestALeaseLostWhileSealing(t *testing.T) {
 	})
 }
 
-type named struct{ *storage }
+type namedGuard struct{ *memGuard }
 
-func (named) String() string { return "orders" }
+func (namedGuard) String() string { return "orders" }
 
-// Of several storages one that does not seal is named, and no lease is handed out.
-func TestOneStorageThatRefusesMeansNoLease(t *testing.T) {
+func TestSealStopsAtFirstFailedGuard(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		broken := errors.New("disk full")
-		first, second, third := &storage{}, named{&storage{before: func(context.Context, int) error { return broken }}}, &storage{}
-		c := newTap()
+		first, second, third := &memGuard{}, namedGuard{&memGuard{before: func(context.Context, int) error { return broken }}}, &memGuard{}
+		c := newCoordinator()
 		_, err := newLocker(t, c, piton.WithGuards(first, second, third)).Acquire(t.Context(), "a")
 		if !errors.Is(err, broken) || !strings.Contains(err.Error(), "guard 2 of 3 (orders)") {
 			t.Errorf("the second of three fails: %v", err)
@@ -284,38 +281,38 @@ func TestOneStorageThatRefusesMeansNoLease(t *testing.T) {
 	})
 }
 
-func TestALeaseSealsMoreStorages(t *testing.T) {
+func TestLeaseSeal(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		first, late := &storage{}, &storage{}
-		lease := acquire(t, newLocker(t, newTap(), piton.WithGuards(first)), "a")
+		first, late := &memGuard{}, &memGuard{}
+		lease := acquire(t, newLocker(t, newCoordinator(), piton.WithGuards(first)), "a")
 		for range 2 {
 			if err := lease.Seal(t.Context(), late); err != nil || late.mark != lease.Fence() {
 				t.Errorf("%v; mark %v", err, late.mark)
 			}
 		}
-		newer := named{&storage{mark: piton.Fence{Lock: "a", Token: 900, Holder: "x"}}}
+		newer := namedGuard{&memGuard{mark: piton.Fence{Lock: "a", Token: 900, Holder: "x"}}}
 		before := lease.Fence()
 		err := lease.Seal(t.Context(), late, newer)
 		var stale *piton.StaleError
 		if !errors.As(err, &stale) || stale.Mark != newer.mark || !strings.Contains(err.Error(), "guard 2 of 2 (orders)") || lease.Fence() != before || lease.Err() != nil {
-			t.Errorf("a storage that knows a newer fence: %v; the lease %v, %v", err, lease.Fence(), lease.Err())
+			t.Errorf("guard with a newer fence: %v; the lease %v, %v", err, lease.Fence(), lease.Err())
 		}
 		if err := lease.Seal(t.Context(), nil); err == nil || errors.Is(err, piton.ErrStale) {
 			t.Errorf("a nil guard: %v", err)
 		}
-		// A storage that hangs is waited for as long as the caller and the lease last.
-		hung := &storage{before: func(context.Context, int) error { hang(10 * ttl); return nil }}
+		// Seal waits for a hung guard only until ctx is done or the lease ends.
+		hung := &memGuard{before: func(context.Context, int) error { hang(10 * ttl); return nil }}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := lease.Seal(short, hung); !errors.Is(err, context.DeadlineExceeded) || lease.Err() != nil {
-			t.Errorf("a storage that hangs: %v, and the lease %v", err, lease.Err())
+			t.Errorf("hung guard: %v, and the lease %v", err, lease.Err())
 		}
 		ended := make(chan error, 1)
 		go func() { ended <- lease.Seal(t.Context(), hung) }()
-		pass(time.Second)
+		advance(time.Second)
 		release(t, lease)
 		if err := <-ended; !errors.Is(err, piton.ErrReleased) {
-			t.Errorf("the lease ended under it: %v", err)
+			t.Errorf("released during Seal: %v", err)
 		}
 		late.seals = nil
 		if err := lease.Seal(t.Context(), late); !errors.Is(err, piton.ErrReleased) || len(late.seals) != 0 {
