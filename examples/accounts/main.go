@@ -1,10 +1,10 @@
-// Command accounts is the classic fenced worker: a lock on Redis, balances in
-// PostgreSQL. Run it twice, freeze one with SIGSTOP, and nothing is lost.
+// Command accounts is a fenced worker that takes a lock in Redis and updates a balance in
+// PostgreSQL. Run two copies and freeze one with SIGSTOP: no update is lost.
 //
 //	accounts --redis redis://127.0.0.1:6379 --postgres postgres://me@127.0.0.1/me --migrate
 //
-// Each flag is also an environment variable, --every is ACCOUNTS_EVERY. URLs with
-// a password belong there, since everybody can see a command line.
+// Every flag has an environment variable, such as ACCOUNTS_EVERY for --every. Use the variables for
+// URLs that contain a password, because other users can see command lines.
 package main
 
 import (
@@ -32,8 +32,7 @@ import (
 
 func main() { os.Exit(run(os.Args[1:], os.Stderr, Add)) }
 
-// run returns the exit code: 0 after SIGTERM, SIGINT or --help, 2 when the command
-// line is wrong, 1 when anything else is.
+// run returns the exit code: 0 for a clean shutdown, 2 for a usage error and 1 for other errors.
 func run(args []string, out io.Writer, newWork func(amount int64, think time.Duration) Work) int {
 	s, err := parse(args, out)
 	switch {
@@ -43,11 +42,11 @@ func run(args []string, out io.Writer, newWork func(amount int64, think time.Dur
 		fmt.Fprintln(out, "accounts:", err)
 		return 2
 	}
-	// The signal ends ctx. Everything else follows from that: renewal stops, the
-	// transaction is rolled back, Do waits for it and then releases the lock.
+	// Canceling ctx is the whole shutdown: Do stops renewal, waits for the transaction to roll
+	// back, and releases the lock.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal kills
+	context.AfterFunc(ctx, stop) // a second signal kills the process
 
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	if err := serve(ctx, s, newWork(s.amount, s.think), log); err != nil {
@@ -68,49 +67,52 @@ func parse(args []string, out io.Writer) (settings, error) {
 	var s settings
 	flags := flag.NewFlagSet("accounts", flag.ContinueOnError)
 	flags.SetOutput(io.Discard) // errors are returned
-	flags.StringVar(&s.redis, "redis", "redis://127.0.0.1:6379", "`URL` of the Redis that keeps the locks")
-	flags.StringVar(&s.postgres, "postgres", "", "`URL` of the PostgreSQL database that keeps the balances")
-	flags.Int64Var(&s.account, "account", 1, "number of the account")
-	flags.Int64Var(&s.amount, "amount", 1, "what is added each time; negative to withdraw")
-	flags.DurationVar(&s.every, "every", time.Second, "time between two additions")
-	flags.DurationVar(&s.think, "think", 0, "time between reading a balance and writing it")
-	flags.DurationVar(&s.ttl, "ttl", 30*time.Second, "how long the lock outlives a worker that died")
-	flags.BoolVar(&s.migrate, "migrate", false, "first create the table and the account if they are missing")
+	flags.StringVar(&s.redis, "redis", "redis://127.0.0.1:6379", "Redis `URL`, for locks")
+	flags.StringVar(&s.postgres, "postgres", "", "PostgreSQL `URL`, for balances")
+	flags.Int64Var(&s.account, "account", 1, "account ID")
+	flags.Int64Var(&s.amount, "amount", 1, "amount to add per update; negative to withdraw")
+	flags.DurationVar(&s.every, "every", time.Second, "delay between updates")
+	flags.DurationVar(&s.think, "think", 0, "delay between reading and writing the balance")
+	flags.DurationVar(&s.ttl, "ttl", 30*time.Second, "how long the lock outlives a crashed worker")
+	flags.BoolVar(&s.migrate, "migrate", false, "create the table and the account if missing")
 
-	// A variable is set like a flag and is no default, which --help would show.
-	var wrong error
+	// The variables are not used as flag defaults, because --help would print their passwords.
+	var envErr error
 	flags.VisitAll(func(f *flag.Flag) {
 		name := "ACCOUNTS_" + strings.ToUpper(f.Name)
 		if value := os.Getenv(name); value != "" && flags.Set(f.Name, value) != nil {
-			wrong = errors.Join(wrong, fmt.Errorf("the variable %s is not a value of --%s", name, f.Name))
+			envErr = errors.Join(envErr, fmt.Errorf("%s is not a valid value for --%s", name, f.Name))
 		}
 	})
 	err := flags.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintln(out, "accounts adds to an account under a fenced lock. Each flag is also a variable: --every is ACCOUNTS_EVERY.")
+		fmt.Fprintln(out, "accounts updates a balance under a fenced lock.")
+		fmt.Fprintln(out, "Every flag has an environment variable, such as ACCOUNTS_EVERY for --every.")
 		flags.SetOutput(out)
 		flags.PrintDefaults()
 		return s, err
-	case err != nil || wrong != nil:
-		return s, errors.Join(err, wrong)
+	case err != nil || envErr != nil:
+		return s, errors.Join(err, envErr)
 	case flags.NArg() > 0:
-		return s, errors.New("there is an argument without a flag; see --help") // not shown: it may be a URL
+		return s, errors.New("unexpected argument; see --help") // it may contain a password
 	case s.postgres == "":
-		return s, errors.New("no database; give --postgres postgres://USER@HOST/DATABASE or set ACCOUNTS_POSTGRES")
-	case s.every <= 0 || s.think < 0:
-		return s, fmt.Errorf("--every is %v and --think is %v; want more than 0, and 0 or more", s.every, s.think)
+		return s, errors.New("no database; set --postgres or ACCOUNTS_POSTGRES")
+	case s.every <= 0:
+		return s, fmt.Errorf("--every is %v; want a positive duration", s.every)
+	case s.think < 0:
+		return s, fmt.Errorf("--think is %v; want 0 or more", s.think)
 	}
 	return s, nil
 }
 
-// serve connects everything and runs the worker until ctx ends.
+// serve connects to Redis and PostgreSQL and runs the worker until ctx is done.
 func serve(ctx context.Context, s settings, work Work, log *slog.Logger) error {
 	options, err := redis.ParseURL(s.redis)
 	if err != nil {
 		return errors.New("--redis is not a URL like redis://HOST:6379") // err would show the password
 	}
-	options.ContextTimeoutEnabled = true // calls end with their context
+	options.ContextTimeoutEnabled = true // go-redis ignores context deadlines by default
 	client := redis.NewClient(options)
 	defer client.Close()
 	coordinator, err := redislock.New(client)
@@ -131,12 +133,12 @@ func serve(ctx context.Context, s settings, work Work, log *slog.Logger) error {
 	err = prepare(ctx, s, client, db, repository)
 	switch {
 	case ctx.Err() != nil:
-		return nil // stopped before it began
+		return nil // signaled during startup
 	case err != nil:
 		return err
 	}
 
-	host, _ := os.Hostname() // a label for people
+	host, _ := os.Hostname() // only for the owner label
 	locker, err := piton.New(coordinator,
 		piton.WithTTL(s.ttl),
 		piton.WithGuards(repository), // Acquire seals the row
@@ -146,17 +148,16 @@ func serve(ctx context.Context, s settings, work Work, log *slog.Logger) error {
 		return err
 	}
 	worker := &Worker{locker, repository, s.account, s.every, work, log}
-	context.AfterFunc(ctx, func() { log.Info("stopping", "because", context.Cause(ctx)) })
+	context.AfterFunc(ctx, func() { log.Info("stopping", "cause", context.Cause(ctx)) })
 	err = worker.Run(ctx)
 
-	// What Do left to the background, such as giving back a lock whose acquisition
-	// was cancelled, needs the connections, which are closed after this.
-	closing, cancel := context.WithTimeout(context.Background(), s.ttl)
+	// Close the Locker before the connections: it may still be releasing a lock in the background.
+	closeCtx, cancel := context.WithTimeout(context.Background(), s.ttl)
 	defer cancel()
-	return errors.Join(err, locker.Close(closing))
+	return errors.Join(err, locker.Close(closeCtx))
 }
 
-// prepare finds out at the start what would otherwise fail in every round.
+// prepare runs the migration, if requested, and fails early if a server or the table is missing.
 func prepare(ctx context.Context, s settings, client *redis.Client, db *sql.DB, repository *Repository) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -169,7 +170,7 @@ func prepare(ctx context.Context, s settings, client *redis.Client, db *sql.DB, 
 		}
 	}
 	if _, err := db.ExecContext(ctx, "SELECT FROM account_balances LIMIT 0"); err != nil {
-		return fmt.Errorf("postgres: the table of balances cannot be read (--migrate creates it): %w", err)
+		return fmt.Errorf("postgres: reading account_balances (--migrate creates it): %w", err)
 	}
 	return nil
 }
@@ -177,13 +178,13 @@ func prepare(ctx context.Context, s settings, client *redis.Client, db *sql.DB, 
 func openPostgres(url string) (*sql.DB, error) {
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
-		return nil, errors.New("--postgres is not a URL like postgres://USER@HOST/DATABASE") // err may show the password
+		// Do not return err, which may contain the password.
+		return nil, errors.New("--postgres is not a URL like postgres://USER@HOST/DATABASE")
 	}
-	// When a context ends, the server is asked to end the statement, and answers.
-	// By default pgx drops the connection instead, and the lock would be released
-	// while the server may still be busy with what it will roll back.
+	// On cancellation, cancel the statement on the server and wait for it. By default pgx drops
+	// the connection, so the statement could still be running when the lock is released.
 	config.BuildContextWatcherHandler = func(conn *pgconn.PgConn) ctxwatch.Handler {
-		return &pgconn.CancelRequestContextWatcherHandler{Conn: conn, DeadlineDelay: answerWithin}
+		return &pgconn.CancelRequestContextWatcherHandler{Conn: conn, DeadlineDelay: responseTimeout}
 	}
 	return stdlib.OpenDB(*config), nil
 }

@@ -14,44 +14,32 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// ErrNoAccount says that an account does not exist. It is not a refusal.
+// ErrNoAccount is returned for an account that does not exist.
 var ErrNoAccount = errors.New("no such account")
 
 var (
 	//go:embed schema.sql
-	schema string
-	//go:embed bounds.sql
-	bounds string
+	schemaSQL string
+	//go:embed timeouts.sql
+	timeoutsSQL string
 )
 
-// Repository keeps account balances in PostgreSQL. It is the storage that
-// decides: each row carries the newest token that has come to it, and a write
-// with an older one changes nothing.
+// A Repository stores account balances in PostgreSQL. Each row records the newest fence it has
+// seen and rejects writes with an older one.
 //
-// The classic statement is
+// It uses [sqlguard.Rows] because the textbook check, WHERE last_fencing_token < $1, falls short:
 //
-//	UPDATE account_balances SET balance = balance + $1, last_fencing_token = $2
-//	WHERE id = $3 AND last_fencing_token < $2
-//
-// and the bare < is not enough. What sqlguard.Rows and Seal do instead:
-//
-//   - A holder may write twice. The second write comes with the same token, which
-//     < refuses; here it may be equal if the holder is the same, too.
-//   - Two holders may have one number after the coordinator lost its memory. With
-//     <= both would get in; last_fencing_holder lets in the first and no other.
-//   - "No row changed" means stale or missing. They are told apart in the same
-//     transaction: *piton.StaleError with both tokens, or [ErrNoAccount].
-//   - A holder that has read, but not written yet, is not protected: its
-//     predecessor wakes up, writes with the old token, which is still the row's,
-//     and the new holder decides on a balance that is gone. So the row is sealed:
-//     the token is raised before anything is read, by Seal when the lock is
-//     acquired, and by the UPDATE ... RETURNING of ReadWithFencing.
+//   - It rejects a holder's second write. With <= instead, it admits two holders that got the same
+//     token after the coordinator lost its data. Rows also compares the holder ID.
+//   - Zero affected rows can mean a stale token or a missing account. Rows tells them apart.
+//   - The previous holder can still write between the new holder's read and its first write.
+//     Seal and ReadWithFencing raise the row's token before anything is read.
 type Repository struct {
 	db   *sql.DB
 	rows *sqlguard.Rows
 }
 
-// NewRepository returns a repository over db, which stays the caller's.
+// NewRepository returns a Repository that uses db. The caller closes db.
 func NewRepository(db *sql.DB) (*Repository, error) {
 	rows, err := sqlguard.NewRows(sqlguard.Postgres, sqlguard.Columns{
 		Table: "account_balances", Key: "id", Token: "last_fencing_token", Holder: "last_fencing_holder",
@@ -62,10 +50,9 @@ func NewRepository(db *sql.DB) (*Repository, error) {
 	return &Repository{db, rows}, nil
 }
 
-// Migrate creates the table and the account if they are missing. It may run in
-// several processes at once.
+// Migrate creates the table and the account if they are missing. It is safe to run concurrently.
 func (r *Repository) Migrate(ctx context.Context, id int64) error {
-	if _, err := r.db.ExecContext(ctx, schema); err != nil {
+	if _, err := r.db.ExecContext(ctx, schemaSQL); err != nil {
 		return err
 	}
 	_, err := r.db.ExecContext(ctx, "INSERT INTO account_balances (id) VALUES ($1) ON CONFLICT DO NOTHING", id)
@@ -74,27 +61,24 @@ func (r *Repository) Migrate(ctx context.Context, id int64) error {
 
 const lockPrefix = "accounts/"
 
-// LockName is the lock that all writers of an account take: a row with a token of
-// its own needs a lock of its own, since tokens of different locks do not compare.
+// LockName returns the name of an account's lock. All writers of a row must use the same lock,
+// because tokens of different locks are not comparable.
 func LockName(id int64) string { return lockPrefix + strconv.FormatInt(id, 10) }
 
-// Seal implements [piton.Guard]: it raises the row's token to that of the lease
-// before the lease is handed out. From then on no earlier holder can write, and a
-// coordinator that lost its counter is found out and repaired.
+// Seal implements [piton.Guard]. It records f in the account's row, which shuts out earlier
+// holders and lets the Locker detect a coordinator that has lost its token counter.
 func (r *Repository) Seal(ctx context.Context, f piton.Fence) error {
 	id, err := strconv.ParseInt(strings.TrimPrefix(f.Lock, lockPrefix), 10, 64)
 	if err != nil || f.Lock != LockName(id) {
-		return fmt.Errorf("the lock %q is not that of an account; want one that LockName returns", f.Lock)
+		return fmt.Errorf("%q is not an account lock; use LockName", f.Lock)
 	}
 	return r.transaction(ctx, f, id, func(tx *sql.Tx) error {
-		return r.rows.Update(ctx, tx, f, id, "") // only the token
+		return r.rows.Update(ctx, tx, f, id, "") // update only the fence columns
 	})
 }
 
-// ReadWithFencing reads a balance that a later [Repository.MutateWithFencing]
-// under the same fence depends on. It seals the row, as a plain SELECT does not:
-// no earlier holder changes the balance between the two, and one that comes late
-// gets a *piton.StaleError instead of a balance. [ErrNoAccount] as there.
+// ReadWithFencing returns an account's balance. Unlike a plain SELECT it seals the row, so no
+// earlier holder can change the balance afterward. It fails like [Repository.MutateWithFencing].
 func (r *Repository) ReadWithFencing(ctx context.Context, f piton.Fence, id int64) (balance int64, err error) {
 	err = r.transaction(ctx, f, id, func(tx *sql.Tx) error {
 		return r.rows.Read(ctx, tx, f, id, []string{"balance"}, &balance)
@@ -102,25 +86,24 @@ func (r *Repository) ReadWithFencing(ctx context.Context, f piton.Fence, id int6
 	return balance, err
 }
 
-// MutateWithFencing adds amount to the balance of an account under the fence f of
-// a lease on [LockName] of it. The end of ctx rolls back, until COMMIT is sent.
+// MutateWithFencing adds amount to an account's balance. The fence must belong to the account's
+// lock. Canceling ctx rolls back, unless COMMIT has already been sent.
 //
-// Refusals are told apart: a *piton.StaleError with both tokens when another
-// holder has come since, and [ErrNoAccount]. An error that wraps piton.ErrUnknown
-// means that the answer to COMMIT was lost: look before doing it again. After any
-// other error nothing is changed.
+// It returns a [*piton.StaleError] if a newer holder has sealed the row, and [ErrNoAccount] if
+// there is no row. After [piton.ErrUnknown] the update may have committed, so check before
+// retrying. After any other error nothing has changed.
 func (r *Repository) MutateWithFencing(ctx context.Context, f piton.Fence, id, amount int64) error {
 	return r.transaction(ctx, f, id, func(tx *sql.Tx) error {
 		return r.rows.Update(ctx, tx, f, id, "balance = balance + $1", amount)
 	})
 }
 
-// transaction runs work and commits, or rolls back and returns when that is done.
+// transaction runs work in a transaction on one account and translates its error.
 func (r *Repository) transaction(ctx context.Context, f piton.Fence, id int64, work func(tx *sql.Tx) error) error {
 	if f.Lock != LockName(id) {
-		return fmt.Errorf("account %d: the fence is of lock %q; want %q", id, f.Lock, LockName(id))
+		return fmt.Errorf("account %d: the fence is for lock %q; want %q", id, f.Lock, LockName(id))
 	}
-	err := r.commit(ctx, work)
+	err := r.runTx(ctx, work)
 	switch {
 	case err == nil:
 		return nil
@@ -132,28 +115,29 @@ func (r *Repository) transaction(ctx context.Context, f piton.Fence, id int64, w
 	return fmt.Errorf("account %d: %w", id, err)
 }
 
-// answerWithin is how long COMMIT and ROLLBACK wait for the database's answer.
-const answerWithin = 10 * time.Second
+// responseTimeout limits the wait for COMMIT, ROLLBACK and statement cancellation.
+const responseTimeout = 10 * time.Second
 
-func (r *Repository) commit(ctx context.Context, work func(tx *sql.Tx) error) error {
-	// database/sql hands the context of BeginTx to COMMIT. That must not be the
-	// lease's: the row is locked by then, so a late COMMIT is safe, and cancelling
-	// it would only make the outcome unknown.
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+// runTx runs work and waits for the transaction to commit or roll back.
+func (r *Repository) runTx(ctx context.Context, work func(tx *sql.Tx) error) error {
+	// database/sql uses the context of BeginTx for COMMIT too, so ctx applies only until BEGIN
+	// returns. A late COMMIT is safe because the row is locked; canceling it would only make the
+	// outcome unknown.
+	txCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, cancel)
-	tx, err := r.db.BeginTx(own, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+	tx, err := r.db.BeginTx(txCtx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	stop()
 	if err != nil {
 		return err
 	}
 	finish := func(end func() error) error {
-		defer time.AfterFunc(answerWithin, cancel).Stop()
+		defer time.AfterFunc(responseTimeout, cancel).Stop()
 		return end()
 	}
 	defer func() { _ = finish(tx.Rollback) }() // does nothing after COMMIT
 
-	if err := bound(ctx, tx); err != nil {
+	if err := setTimeouts(ctx, tx); err != nil {
 		return err
 	}
 	if err := work(tx); err != nil {
@@ -168,15 +152,15 @@ func (r *Repository) commit(ctx context.Context, work func(tx *sql.Tx) error) er
 	return nil
 }
 
-// bound makes the server end the transaction by itself when the lease is over: a
-// process that froze in it would keep the row locked, and its successor waiting.
-// So a transaction is no place for what takes long, heartbeat or not.
-func bound(ctx context.Context, tx *sql.Tx) error {
+// setTimeouts makes the server abort the transaction if it stalls for the rest of the lease.
+// Otherwise a frozen worker would keep the row locked. Renewals do not extend these timeouts, so
+// keep slow work outside the transaction.
+func setTimeouts(ctx context.Context, tx *sql.Tx) error {
 	left, ok := piton.TimeLeft(ctx)
 	if !ok {
 		left = 30 * time.Second // ctx belongs to no lease
 	}
-	left = max(left, time.Second) // for the storage's own answer, even to one who comes late
-	_, err := tx.ExecContext(ctx, bounds, strconv.FormatInt(left.Milliseconds(), 10))
+	left = max(left, time.Second) // an expired holder should get ErrStale, not a timeout
+	_, err := tx.ExecContext(ctx, timeoutsSQL, strconv.FormatInt(left.Milliseconds(), 10))
 	return err
 }

@@ -16,7 +16,7 @@ func fence(token piton.Token, holder string) piton.Fence {
 	return piton.Fence{Lock: LockName(1), Token: token, Holder: holder}
 }
 
-func TestAStaleTokenIsToldFromAMissingAccount(t *testing.T) {
+func TestStaleTokenAndMissingAccountDiffer(t *testing.T) {
 	b := newBank(t)
 	ctx := t.Context()
 	old, next, twin := fence(10, "old"), fence(11, "next"), fence(11, "twin")
@@ -40,22 +40,22 @@ func TestAStaleTokenIsToldFromAMissingAccount(t *testing.T) {
 		}
 	}
 	if got := b.balance(t); got != 0 {
-		t.Errorf("the balance is %d after refused writes only", got)
+		t.Errorf("the balance is %d after rejected writes only", got)
 	}
 }
 
-func TestAHolderWritesAsOftenAsItLikes(t *testing.T) {
+func TestHolderCanWriteRepeatedly(t *testing.T) {
 	b := newBank(t)
 	for want := int64(1); want <= 3; want++ {
 		err := b.repo.MutateWithFencing(t.Context(), fence(7, "me"), 1, 1)
-		got, unread := b.repo.ReadWithFencing(t.Context(), fence(7, "me"), 1)
-		if err != nil || unread != nil || got != want || b.balance(t) != want {
-			t.Errorf("balance %d, %v, %v; want %d", got, err, unread, want)
+		got, readErr := b.repo.ReadWithFencing(t.Context(), fence(7, "me"), 1)
+		if err != nil || readErr != nil || got != want || b.balance(t) != want {
+			t.Errorf("balance %d, %v, %v; want %d", got, err, readErr, want)
 		}
 	}
 }
 
-// The new holder has read and not written yet; the old one comes in between.
+// The old holder tries to write between the new holder's read and its first write.
 func TestReadingSealsTheRow(t *testing.T) {
 	b := newBank(t)
 	ctx := t.Context()
@@ -103,20 +103,19 @@ func TestNothingIsWrittenAfterAnError(t *testing.T) {
 	if n := b.blocked(t); n != 0 {
 		t.Error("the server is still busy with a statement that was rolled back")
 	}
-	check("ended in the statement", err, broken)
+	check("canceled during the statement", err, broken)
 	unlock()
-	check("ended after the statement", func() error {
+	check("canceled after the statement", func() error {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		return b.repo.transaction(ctx, f, 1, func(tx *sql.Tx) error {
 			defer cancel(broken)
 			return b.repo.rows.Update(ctx, tx, f, 1, "balance = balance + 1")
 		})
 	}(), broken)
-	check("ended before", b.repo.MutateWithFencing(ctx, f, 1, 1), broken)
+	check("canceled before", b.repo.MutateWithFencing(ctx, f, 1, 1), broken)
 }
 
-// A COMMIT whose answer is lost is neither done nor refused.
-func TestALostAnswerIsUnknown(t *testing.T) {
+func TestLostCommitResponseIsUnknown(t *testing.T) {
 	b := newBank(t)
 	_, err := b.db.Exec(`CREATE FUNCTION quit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_terminate_backend(pg_backend_pid()); RETURN NULL; END $$;
 		CREATE CONSTRAINT TRIGGER quit AFTER UPDATE ON account_balances DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION quit()`)
@@ -129,8 +128,7 @@ func TestALostAnswerIsUnknown(t *testing.T) {
 	}
 }
 
-// The fence of another account, or of no account, is a mistake of the program.
-func TestAFenceOfAnotherLockIsRefused(t *testing.T) {
+func TestFenceOfAnotherLockIsRejected(t *testing.T) {
 	b := newBank(t)
 	f := piton.Fence{Lock: LockName(2), Token: 99, Holder: "me"}
 	if err := b.repo.MutateWithFencing(t.Context(), f, 1, 1); err == nil || b.balance(t) != 0 {
@@ -138,12 +136,12 @@ func TestAFenceOfAnotherLockIsRefused(t *testing.T) {
 	}
 	for _, lock := range []string{"1", "accounts/", "accounts/01", "invoices/1"} {
 		if err := b.repo.Seal(t.Context(), piton.Fence{Lock: lock, Token: 99, Holder: "me"}); err == nil {
-			t.Errorf("lock %q was taken for an account's", lock)
+			t.Errorf("lock %q was accepted as an account lock", lock)
 		}
 	}
 }
 
-func TestMigrateInSeveralProcessesAtOnce(t *testing.T) {
+func TestConcurrentMigrate(t *testing.T) {
 	b := newBank(t)
 	for range 5 {
 		if _, err := b.db.Exec("DROP TABLE account_balances"); err != nil {
@@ -161,8 +159,7 @@ func TestMigrateInSeveralProcessesAtOnce(t *testing.T) {
 	}
 }
 
-// Changes under one token do not get lost.
-func TestChangesOfOneHolderSideBySide(t *testing.T) {
+func TestConcurrentWritesOfOneHolder(t *testing.T) {
 	b := newBank(t)
 	var all sync.WaitGroup
 	for range 20 {

@@ -9,53 +9,51 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Work decides how much is added to a balance. It may take longer than the TTL:
-// the lock is held and the row sealed, so that balance stays true until ctx ends.
+// Work computes the amount to add to a balance. It may take longer than the TTL, because the lease
+// is renewed in the background. It should return when ctx is done.
 type Work func(ctx context.Context, balance int64) (amount int64, err error)
 
-// Add is the work of this example: it adds amount after thinking it over.
+// Add returns a Work that waits for the think time and then adds a fixed amount.
 func Add(amount int64, think time.Duration) Work {
 	return func(ctx context.Context, _ int64) (int64, error) {
 		select {
 		case <-time.After(think):
 			return amount, nil
-		case <-ctx.Done(): // the lease is lost, or the worker is to stop
+		case <-ctx.Done(): // lease lost, or shutting down
 			return 0, context.Cause(ctx)
 		}
 	}
 }
 
-// Worker changes one account again and again, each time under the account's lock,
-// whose lease the Locker renews meanwhile.
+// A Worker repeatedly updates one account, acquiring the account's lock for each update.
 type Worker struct {
 	Locker     *piton.Locker
 	Repository *Repository
 	Account    int64
-	Every      time.Duration // between two changes
+	Every      time.Duration // delay between updates
 	Work       Work
 	Log        *slog.Logger
 }
 
-// Run works until ctx ends and returns nil when nothing is left behind then: the
-// transaction is rolled back, the lock given back. An account that does not exist
-// is an error at once. Whatever else fails is logged, and the next round comes.
+// Run updates the account until ctx is done, logging failed updates. It returns an error if the
+// account does not exist, or if shutdown leaves the state of the transaction or the lock uncertain.
 func (w *Worker) Run(ctx context.Context) error {
 	for {
-		err := w.once(ctx)
-		left := errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrUnavailable)
+		err := w.updateOnce(ctx)
+		uncertain := errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrUnavailable)
 		switch {
-		case errors.Is(err, ErrNoAccount), ctx.Err() != nil && left:
+		case errors.Is(err, ErrNoAccount), ctx.Err() != nil && uncertain:
 			return err
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, piton.ErrUnknown): // never repeat what may have been done
-			w.Log.Error("perhaps changed, perhaps not", "err", err)
+		case errors.Is(err, piton.ErrUnknown): // may have committed, so it must not be retried
+			w.Log.Error("outcome unknown", "err", err)
 		case errors.Is(err, piton.ErrStale):
-			w.Log.Warn("refused by the storage", "err", err)
+			w.Log.Warn("stale write rejected", "err", err)
 		case errors.Is(err, piton.ErrLost):
-			w.Log.Warn("the lease was lost", "err", err)
+			w.Log.Warn("lease lost", "err", err)
 		case err != nil:
-			w.Log.Warn("this round failed", "err", err)
+			w.Log.Warn("update failed", "err", err)
 		}
 		select {
 		case <-time.After(w.Every):
@@ -65,9 +63,8 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 }
 
-// once makes one change. When ctx ends, Do stops the renewal and ends the work's
-// context; MutateWithFencing rolls back and returns; then Do releases the lock.
-func (w *Worker) once(ctx context.Context) error {
+// updateOnce performs one read-modify-write under the lock.
+func (w *Worker) updateOnce(ctx context.Context) error {
 	return w.Locker.Do(ctx, LockName(w.Account), func(ctx context.Context, lease *piton.Lease) error {
 		fence, log := lease.Fence(), w.Log.With("account", w.Account, "token", lease.Token())
 		balance, err := w.Repository.ReadWithFencing(ctx, fence, w.Account)
@@ -84,7 +81,7 @@ func (w *Worker) once(ctx context.Context) error {
 		case err == nil:
 			log.Info("changed", "balance", balance+amount)
 		case ctx.Err() != nil && !errors.Is(err, piton.ErrUnknown):
-			log.Info("rolled back", "because", context.Cause(ctx))
+			log.Info("rolled back", "cause", context.Cause(ctx))
 		}
 		return err
 	})

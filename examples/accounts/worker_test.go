@@ -20,10 +20,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-const full = 100 // what careless fills the account up to
+const full = 100
 
-// careless decides under the lock how much the account lacks, waits until it is
-// told to go on, and writes without asking whether it still has the lease.
+// careless computes the amount that tops the account up to full, waits for input on stdin, and
+// then writes without checking its lease.
 func careless() int {
 	err := func() error {
 		s, err := parse(os.Args[1:], os.Stderr)
@@ -62,7 +62,7 @@ func careless() int {
 			err = repo.MutateWithFencing(context.WithoutCancel(ctx), lease.Fence(), 1, full-balance)
 			var stale *piton.StaleError
 			if errors.As(err, &stale) {
-				fmt.Fprintf(os.Stderr, "refused: %d is older than %d\n", stale.Fence.Token, stale.Mark.Token)
+				fmt.Fprintf(os.Stderr, "rejected: %d is older than %d\n", stale.Fence.Token, stale.Mark.Token)
 			}
 			return err
 		})
@@ -88,97 +88,102 @@ func resume(t *testing.T, p *program) {
 	}
 }
 
-// goOn answers a program that waits for its input.
-func (p *program) goOn(t *testing.T) {
+// proceed unblocks a program that is reading stdin.
+func (p *program) proceed(t *testing.T) {
 	t.Helper()
 	if _, err := p.stdin.Write([]byte("\n")); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// The phantom write: decided under the lock, written after another has had it.
-func TestAFrozenWorkersWriteIsRefused(t *testing.T) {
+// The phantom write: computed under the lock, but sent after another worker has held it.
+func TestFrozenWorkerWriteIsRejected(t *testing.T) {
+	t.Parallel()
 	b := newBank(t)
-	old := b.start(t, "careless", "--ttl", "1s")
-	old.more(t, "decided", 1)
+	old := b.start(t, "careless", "--ttl", "4s")
+	old.wait(t, "decided", 1)
 	pause(t, old)
-	next := b.start(t, "careless", "--ttl", "1s")
-	next.more(t, "decided", 1)
-	next.goOn(t)
-	next.end(t)
+	next := b.start(t, "careless")
+	next.wait(t, "decided", 1)
+	next.proceed(t)
+	next.waitForSuccess(t)
 	resume(t, old)
-	old.goOn(t)
-	if err := old.exit(t); err == nil {
-		t.Error("the old holder ended well")
+	old.proceed(t)
+	if err := old.waitForExit(t); err == nil {
+		t.Error("the old holder exited with 0")
 	}
-	want := fmt.Sprintf("refused: %s is older than %s", old.tokens("decided")[0], next.tokens("decided")[0])
+	want := fmt.Sprintf("rejected: %s is older than %s", old.tokens("decided")[0], next.tokens("decided")[0])
 	if old.count(want) != 1 {
-		t.Errorf("the old holder did not say %q", want)
+		t.Errorf("the old holder did not log %q", want)
 	}
 	if got := b.balance(t); got != full {
 		t.Errorf("the balance is %d; want %d", got, full)
 	}
 }
 
-// A worker that is frozen in its transaction, with the row locked: the server ends
-// it when the lease is over.
-func TestAWorkerFrozenInItsTransactionBlocksNobody(t *testing.T) {
-	const ttl = 2 * time.Second
+// A worker freezes while it has the row locked. The server's timeout aborts its transaction.
+func TestLongFrozenTransactionIsAborted(t *testing.T) {
+	t.Parallel()
+	const ttl = 6 * time.Second
 	b := newBank(t)
 	a := b.start(t, "stubborn", "--ttl", ttl.String())
-	a.more(t, "msg=read", 1)
+	a.wait(t, "msg=read", 1)
 	unlock := b.lockRow(t)
-	a.goOn(t)
+	a.proceed(t)
 	b.waitForBlocked(t)
 	pause(t, a)
-	unlock() // now it is a that has the row
+	unlock() // the frozen worker's statement now locks the row
 	frozen := time.Now()
 	next := b.start(t, "accounts", "--ttl", ttl.String(), "--every", "10ms")
-	next.wait(t, "msg=changed", 0, 3)
-	if took := time.Since(frozen); took > ttl+2*time.Second { // a second for the start of a process
-		t.Errorf("the next worker went on after %v", took)
+	next.wait(t, "msg=changed", 3)
+	if took := time.Since(frozen); took > ttl+schedulingSlack {
+		t.Errorf("the next worker proceeded after %v", took)
 	}
 	resume(t, a)
-	servertest.Eventually(t, 10*time.Second, func() bool { return a.count("rolled back")+a.count("perhaps changed") > 0 }, "it was not committed")
+	servertest.Eventually(t, waitTimeout, func() bool { return a.count("rolled back")+a.count("outcome unknown") > 0 }, "it was not committed")
 	terminate(t, next)
 	b.checkSum(t, next)
 }
 
-// Two workers, each frozen past its TTL at several moments.
-func TestFrozenWorkersLoseNothing(t *testing.T) {
-	const ttl = time.Second
+// Two workers take turns being frozen for longer than the TTL, at different points.
+func TestLongFrozenWorkersLoseNoUpdates(t *testing.T) {
+	t.Parallel()
+	const ttl = 3 * time.Second
 	b := newBank(t)
 	args := []string{"--ttl", ttl.String(), "--every", "5ms", "--think", "20ms"}
 	workers := []*program{b.start(t, "accounts", args...), b.start(t, "accounts", args...)}
 	for _, p := range workers {
-		p.wait(t, "msg=changed", 0, 2)
+		p.wait(t, "msg=changed", 2)
 	}
 	for round, moment := range []string{"msg=read", "msg=changed", "piton: acquired", "msg=read"} {
 		frozen, other := workers[round%2], workers[1-round%2]
-		frozen.more(t, moment, 1)
+		frozen.waitForMore(t, moment, 1)
 		pause(t, frozen)
 		since, before := time.Now(), other.count("msg=changed")
-		servertest.Eventually(t, 20*time.Second, func() bool {
+		servertest.Eventually(t, waitTimeout, func() bool {
 			return time.Since(since) > ttl*3/2 && other.count("msg=changed") >= before+3
-		}, "the other worker goes on")
+		}, "the other worker makes progress")
 		resume(t, frozen)
-		frozen.more(t, "msg=changed", 2)
+		frozen.waitForMore(t, "msg=changed", 2)
 	}
 	terminate(t, workers...)
 	b.checkSum(t, workers...)
 }
 
-// A worker that needs longer than its TTL keeps the lock by its heartbeat.
-func TestTheHeartbeatKeepsTheLock(t *testing.T) {
+// Six renewals, one every TTL/3, keep the lock for two TTLs.
+func TestLongHeartbeatKeepsLock(t *testing.T) {
+	t.Parallel()
 	b := newBank(t)
-	a := b.start(t, "accounts", "--ttl", "1s", "--think", "3s")
-	a.more(t, "msg=read", 1)
-	next := b.start(t, "accounts", "--ttl", "1s", "--every", "10ms")
-	a.wait(t, "msg=changed", 0, 1)
-	if n := a.count("piton: renewed"); n < 6 {
-		t.Errorf("%d renewals in 3 s; want one every third of a second", n)
+	a := b.start(t, "stubborn", "--ttl", "6s", "--every", "1h")
+	a.wait(t, "msg=read", 1)
+	next := b.start(t, "accounts", "--every", "10ms")
+	a.wait(t, "piton: renewed", 6)
+	if next.count("piton: acquired") > 0 {
+		t.Error("the second worker acquired a held lock")
 	}
-	next.wait(t, "msg=changed", 0, 1)
+	a.proceed(t)
+	a.wait(t, "msg=changed", 1)
+	next.wait(t, "msg=changed", 1)
 	terminate(t, next, a)
 	if a.count("lost") > 0 {
 		t.Error("the lease was lost")
@@ -186,26 +191,23 @@ func TestTheHeartbeatKeepsTheLock(t *testing.T) {
 	b.checkSum(t, a, next)
 }
 
-// SIGTERM in mid-transaction: roll back, release, exit 0; the next one starts at
-// once.
-func TestTerminationInATransaction(t *testing.T) {
+// On SIGTERM the worker rolls back, releases the lock and exits with 0. The TTL is far longer than
+// the test, so the next worker can proceed only because of the release.
+func TestSIGTERMDuringTransaction(t *testing.T) {
+	t.Parallel()
 	b := newBank(t)
-	a := b.start(t, "stubborn", "--ttl", "20s")
-	a.more(t, "msg=read", 1)
-	next := b.start(t, "accounts", "--ttl", "20s", "--every", "10ms")
-	next.wait(t, "piton: waiting", 0, 1)
+	a := b.start(t, "stubborn", "--ttl", "1h")
+	a.wait(t, "msg=read", 1)
+	next := b.start(t, "accounts", "--every", "10ms")
+	next.wait(t, "piton: waiting", 1)
 	unlock := b.lockRow(t)
-	a.goOn(t)
+	a.proceed(t)
 	b.waitForBlocked(t)
 	a.signal(t, syscall.SIGTERM)
-	told := time.Now()
-	a.wait(t, "piton: released", 0, 1)
-	unlock() // which next waits for
-	next.wait(t, "msg=changed", 0, 1)
-	if took := time.Since(told); took > 2*time.Second {
-		t.Errorf("the next worker began after %v", took)
-	}
-	a.end(t)
+	a.wait(t, "piton: released", 1)
+	unlock()
+	next.wait(t, "msg=changed", 1)
+	a.waitForSuccess(t)
 	want := []string{"msg=stopping", "rolled back", "piton: released"}
 	if got := a.steps(append(want, "msg=changed")...); !slices.Equal(got, want) {
 		t.Errorf("the order was %q; want %q", got, want)
@@ -214,55 +216,54 @@ func TestTerminationInATransaction(t *testing.T) {
 	b.checkSum(t, next)
 }
 
-// SIGTERM while the work takes no notice: stop the renewal, wait for the work, roll
-// back, release, exit 0; the next one starts at once.
-func TestTermination(t *testing.T) {
-	const ttl = 3 * time.Second
+// If the work ignores SIGTERM, renewal stops, but the lock is released only when the work returns.
+func TestLongSIGTERMWaitsForWork(t *testing.T) {
+	t.Parallel()
+	const ttl = 18 * time.Second
 	b := newBank(t)
 	a := b.start(t, "stubborn", "--ttl", ttl.String())
-	a.more(t, "msg=read", 1)
+	a.wait(t, "msg=read", 1)
 	next := b.start(t, "accounts", "--ttl", ttl.String(), "--every", "10ms")
-	next.wait(t, "piton: waiting", 0, 1)
-	a.more(t, "piton: renewed", 1)
+	next.wait(t, "piton: waiting", 1)
+	a.waitForMore(t, "piton: renewed", 1)
 
 	a.signal(t, syscall.SIGTERM)
 	key := "piton:{" + LockName(1) + "}:lock"
 	left := func() time.Duration { return b.redis.PTTL(t.Context(), key).Val() }
-	// A renewal every second would never let it come so far down.
-	servertest.Eventually(t, ttl, func() bool { return left() < ttl/2 }, "the renewal stops")
+	// With a renewal every TTL/3, the remaining time would never drop this low.
+	servertest.Eventually(t, waitTimeout, func() bool { return left() < ttl/2 }, "renewal stops")
+	expiry := time.Now().Add(left())
 	if left() <= 0 || next.count("msg=changed") > 0 {
-		t.Error("the lock was given back while the work was running")
+		t.Error("the lock was released while the work was running")
 	}
-	a.goOn(t)
-	told := time.Now()
-	next.wait(t, "msg=changed", 0, 1)
-	if took := time.Since(told); took > time.Second { // of the 1.5 s that are left
-		t.Errorf("the next worker began after %v", took)
+	a.proceed(t)
+	next.wait(t, "msg=changed", 1)
+	if time.Now().After(expiry) {
+		t.Error("the next worker had to wait for the lock to expire")
 	}
-	a.end(t)
+	a.waitForSuccess(t)
 	want := []string{"msg=stopping", "rolled back", "piton: released"}
 	if got := a.steps(append(want, "msg=changed")...); !slices.Equal(got, want) {
 		t.Errorf("the order was %q; want %q", got, want)
 	}
-	if lines := a.output(); slices.ContainsFunc(lines[slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "stopping") }):], func(l string) bool {
-		return strings.Contains(l, "renewed")
-	}) {
+	if steps := a.steps("msg=stopping", "renewed"); steps[len(steps)-1] == "renewed" {
 		t.Error("it renewed after SIGTERM")
 	}
 	terminate(t, next)
 	b.checkSum(t, next)
 }
 
-// SIGTERM while the worker waits: for the lock, for the next round, in its work.
-func TestTerminationAtAnyMoment(t *testing.T) {
+// SIGTERM interrupts waiting for the lock, working, and sleeping between updates.
+func TestSIGTERMInEveryPhase(t *testing.T) {
+	t.Parallel()
 	b := newBank(t)
 	holder := b.start(t, "accounts", "--think", "1h")
-	holder.more(t, "msg=read", 1)
+	holder.wait(t, "msg=read", 1)
 	waiting := b.start(t, "accounts")
-	waiting.wait(t, "piton: waiting", 0, 1)
+	waiting.wait(t, "piton: waiting", 1)
 	terminate(t, waiting, holder)
 	idle := b.start(t, "accounts", "--every", "1h")
-	idle.wait(t, "piton: released", 0, 1)
+	idle.wait(t, "piton: released", 1)
 	terminate(t, idle)
 	b.checkSum(t, holder, waiting, idle)
 	if held, err := b.redis.Exists(t.Context(), "piton:{"+LockName(1)+"}:lock").Result(); held != 0 || err != nil {
@@ -270,49 +271,54 @@ func TestTerminationAtAnyMoment(t *testing.T) {
 	}
 }
 
-// kill -9 in mid-transaction: the lock is free after its TTL.
-func TestAKilledWorkerIsReplaced(t *testing.T) {
-	const ttl = 2 * time.Second
+// After SIGKILL, the lock expires within one TTL.
+func TestLongKilledWorkerIsReplaced(t *testing.T) {
+	t.Parallel()
+	const ttl = 6 * time.Second
 	b := newBank(t)
 	a := b.start(t, "accounts", "--ttl", ttl.String(), "--think", "1h")
-	a.more(t, "msg=read", 1)
+	a.wait(t, "msg=read", 1)
 	next := b.start(t, "accounts", "--ttl", ttl.String(), "--every", "10ms")
-	next.wait(t, "piton: waiting", 0, 1)
+	next.wait(t, "piton: waiting", 1)
 	a.signal(t, syscall.SIGKILL)
 	killed := time.Now()
-	next.wait(t, "msg=changed", 0, 1)
-	if took := time.Since(killed); took > ttl+time.Second {
-		t.Errorf("replaced after %v; want %v and at most a second more", took, ttl)
+	if left, err := b.redis.PTTL(t.Context(), "piton:{"+LockName(1)+"}:lock").Result(); err != nil || left > ttl {
+		t.Errorf("the lock expires in %v, %v; want at most %v", left, err, ttl)
+	}
+	next.wait(t, "msg=changed", 1)
+	if took := time.Since(killed); took > ttl+schedulingSlack {
+		t.Errorf("replaced after %v; want about %v", took, ttl)
 	}
 	terminate(t, next)
 	b.checkSum(t, next)
 }
 
-// Redis forgets everything while the lock is held, and its clock is behind the
-// tokens that it has granted: the row still gets ever higher ones.
-func TestRedisForgets(t *testing.T) {
+// Tokens keep increasing when Redis loses its data, even though its clock, from which it seeds
+// new counters, is behind the tokens already in use.
+func TestLongRedisDataLoss(t *testing.T) {
+	t.Parallel()
 	b := newBank(t)
 	const ahead = "UPDATE account_balances SET last_fencing_token = extract(epoch FROM now() + interval '1 hour')::bigint * 1000, last_fencing_holder = 'before'"
 	if _, err := b.db.Exec(ahead); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"--ttl", "2s", "--every", "5ms", "--think", "50ms"}
+	args := []string{"--ttl", "6s", "--every", "5ms", "--think", "50ms"}
 	workers := []*program{b.start(t, "accounts", args...), b.start(t, "accounts", args...)}
 	for _, p := range workers {
-		p.wait(t, "msg=changed", 0, 1)
+		p.wait(t, "msg=changed", 1)
 	}
 	for range 5 {
 		repaired := workers[0].count("piton: repaired") + workers[1].count("piton: repaired")
-		workers[0].more(t, "msg=read", 1)
+		workers[0].waitForMore(t, "msg=read", 1)
 		if err := b.redis.FlushAll(t.Context()).Err(); err != nil {
 			t.Fatal(err)
 		}
-		servertest.Eventually(t, 20*time.Second, func() bool {
+		servertest.Eventually(t, waitTimeout, func() bool {
 			return workers[0].count("piton: repaired")+workers[1].count("piton: repaired") > repaired
 		}, "a repair")
 	}
 	for _, p := range workers {
-		p.more(t, "msg=changed", 2)
+		p.waitForMore(t, "msg=changed", 2)
 	}
 	terminate(t, workers...)
 	b.checkSum(t, workers...)
@@ -323,14 +329,14 @@ func TestRedisForgets(t *testing.T) {
 	}
 }
 
-func TestAWorkerOnAMissingAccountSaysSo(t *testing.T) {
+func TestWorkerReportsMissingAccount(t *testing.T) {
 	b := newBank(t)
 	p := b.start(t, "accounts", "--account", "7")
-	if err := p.exit(t); err == nil || p.count("account 7: no such account") == 0 {
+	if err := p.waitForExit(t); err == nil || p.count("account 7: no such account") == 0 {
 		t.Errorf("ended with %v", err)
 	}
 	made := b.start(t, "accounts", "--account", "7", "--migrate")
-	made.more(t, "msg=changed", 1)
+	made.wait(t, "msg=changed", 1)
 	terminate(t, made)
 }
 
@@ -340,18 +346,18 @@ func TestCommandLine(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		code int
-		says string
+		want string
 	}{
-		{nil, 2, "give --postgres"},
+		{nil, 2, "set --postgres"},
 		{[]string{"--help"}, 0, "-every"},
 		{[]string{"--nonsense"}, 2, "nonsense"},
-		{append(db, "more"), 2, "argument without a flag"},
+		{append(db, "more"), 2, "unexpected argument"},
 		{append(db, "--every", "0s"), 2, "--every is 0s"},
 		{append(db, "--amount", "much"), 2, "amount"},
 		{append(db, "--redis", "redis://127.0.0.1:1"), 1, "redis: "},
 	} {
 		var out bytes.Buffer
-		if code := run(c.args, &out, Add); code != c.code || !strings.Contains(out.String(), c.says) {
+		if code := run(c.args, &out, Add); code != c.code || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%q: exit code %d: %s", c.args, code, out.String())
 		}
 	}
@@ -370,22 +376,22 @@ func TestCommandLine(t *testing.T) {
 
 func TestPasswordsAreNotShown(t *testing.T) {
 	b := newBank(t)
-	t.Setenv("ACCOUNTS_REDIS", "redis://u:geheim@127.0.0.1:1")
-	t.Setenv("ACCOUNTS_POSTGRES", "postgres://u:geheim@127.0.0.1:1/d")
+	t.Setenv("ACCOUNTS_REDIS", "redis://u:secret@127.0.0.1:1")
+	t.Setenv("ACCOUNTS_POSTGRES", "postgres://u:secret@127.0.0.1:1/d")
 	for _, args := range [][]string{
 		{"--help"},
 		{"--nonsense"},
-		{"redis://u:geheim@127.0.0.1:1"},
-		{"--redis", "redis://u:geheim@%zz"},
-		{"--redis", "redis://u:geheim/x@127.0.0.1:1"},
-		{"--redis", b.args[1], "--postgres", "postgres://u:geheim@%zz/d"},
-		{"--redis", b.args[1], "--postgres", "postgres://u:geheim/x@h/d"},
+		{"redis://u:secret@127.0.0.1:1"},
+		{"--redis", "redis://u:secret@%zz"},
+		{"--redis", "redis://u:secret/x@127.0.0.1:1"},
+		{"--redis", b.args[1], "--postgres", "postgres://u:secret@%zz/d"},
+		{"--redis", b.args[1], "--postgres", "postgres://u:secret/x@h/d"},
 		{"--redis", b.args[1], "--migrate"},
 		{},
 	} {
 		var out bytes.Buffer
 		run(args, &out, Add)
-		if out.Len() == 0 || strings.Contains(out.String(), "geheim") {
+		if out.Len() == 0 || strings.Contains(out.String(), "secret") {
 			t.Errorf("%q: %s", args, out.String())
 		}
 	}

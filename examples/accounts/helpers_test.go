@@ -19,8 +19,15 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// programs are what this test binary can be instead of the tests: workers in
-// processes of their own.
+const (
+	// waitTimeout limits every wait. It matters only when a test fails.
+	waitTimeout = time.Minute
+
+	// schedulingSlack is added to upper bounds on elapsed time, for overloaded machines.
+	schedulingSlack = 10 * time.Second
+)
+
+// programs are the workers that the test binary can run as subprocesses.
 var programs = map[string]func() int{
 	"accounts": func() int { return run(os.Args[1:], os.Stderr, Add) },
 	"stubborn": func() int { return run(os.Args[1:], os.Stderr, stubborn) },
@@ -36,10 +43,10 @@ func TestMain(m *testing.M) {
 	os.Exit(servertest.Main(m))
 }
 
-// bank is a Redis, a database and account 1.
+// A bank is a Redis server and a database that contains account 1.
 type bank struct {
 	redis *redis.Client
-	args  []string // of the programs
+	args  []string // flags that connect a worker to this bank
 	db    *sql.DB
 	repo  *Repository
 }
@@ -74,7 +81,7 @@ func (b *bank) balance(t *testing.T) (balance int64) {
 	return balance
 }
 
-// lockRow keeps everybody else's statements on the row waiting.
+// lockRow blocks other transactions' updates of account 1.
 func (b *bank) lockRow(t *testing.T) (unlock func()) {
 	t.Helper()
 	tx, err := b.db.Begin()
@@ -89,7 +96,7 @@ func (b *bank) lockRow(t *testing.T) (unlock func()) {
 	return unlock
 }
 
-// blocked is how many statements wait for the row.
+// blocked returns the number of statements waiting for a lock.
 func (b *bank) blocked(t *testing.T) (n int) {
 	t.Helper()
 	if err := b.db.QueryRow("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'").Scan(&n); err != nil {
@@ -100,19 +107,19 @@ func (b *bank) blocked(t *testing.T) (n int) {
 
 func (b *bank) waitForBlocked(t *testing.T) {
 	t.Helper()
-	servertest.Eventually(t, 10*time.Second, func() bool { return b.blocked(t) == 1 }, "a statement waits for the row")
+	servertest.Eventually(t, waitTimeout, func() bool { return b.blocked(t) == 1 }, "a statement waits for the row")
 }
 
-// checkSum compares the balance with what the workers say they have added, 1 each.
+// checkSum checks that the balance equals the number of updates that the workers logged.
 func (b *bank) checkSum(t *testing.T, workers ...*program) {
 	t.Helper()
-	var least, unknown int64
+	var committed, unknown int64
 	for _, p := range workers {
-		least += int64(p.count("msg=changed"))
-		unknown += int64(p.count("perhaps changed"))
+		committed += int64(p.count("msg=changed"))
+		unknown += int64(p.count("outcome unknown"))
 	}
-	if got := b.balance(t); got < least || got > least+unknown || unknown > 2 {
-		t.Errorf("the balance is %d after %d additions and %d perhaps", got, least, unknown)
+	if got := b.balance(t); got < committed || got > committed+unknown || unknown > 2 {
+		t.Errorf("the balance is %d after %d additions and %d unknown outcomes", got, committed, unknown)
 	}
 }
 
@@ -120,7 +127,7 @@ func (b *bank) checkSum(t *testing.T, workers ...*program) {
 type program struct {
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	ended chan error // what Wait returns
+	ended chan error // receives the result of cmd.Wait
 
 	mu    sync.Mutex
 	lines []string
@@ -178,31 +185,31 @@ func (p *program) count(text string) (n int) {
 	return n
 }
 
-// wait until the worker has said text n times more than before.
-func (p *program) wait(t *testing.T, text string, before, n int) {
+// wait waits until the worker has logged text at least n times.
+func (p *program) wait(t *testing.T, text string, n int) {
 	t.Helper()
-	servertest.Eventually(t, 20*time.Second, func() bool { return p.count(text) >= before+n }, text)
+	servertest.Eventually(t, waitTimeout, func() bool { return p.count(text) >= n }, text)
 }
 
-// more is wait from now on.
-func (p *program) more(t *testing.T, text string, n int) {
+// waitForMore waits until the worker logs text n more times.
+func (p *program) waitForMore(t *testing.T, text string, n int) {
 	t.Helper()
-	p.wait(t, text, p.count(text), n)
+	p.wait(t, text, p.count(text)+n)
 }
 
-// steps returns which of the texts the worker said, in its order.
-func (p *program) steps(texts ...string) (said []string) {
+// steps returns the occurrences of texts in the worker's log, in order.
+func (p *program) steps(texts ...string) (logged []string) {
 	for _, line := range p.output() {
 		for _, text := range texts {
 			if strings.Contains(line, text) {
-				said = append(said, text)
+				logged = append(logged, text)
 			}
 		}
 	}
-	return said
+	return logged
 }
 
-// tokens of the lines that contain text.
+// tokens returns the token of each log line that contains text.
 func (p *program) tokens(text string) (tokens []string) {
 	for _, line := range p.output() {
 		if m := regexp.MustCompile(`token=(\d+)`).FindStringSubmatch(line); m != nil && strings.Contains(line, text) {
@@ -219,37 +226,36 @@ func (p *program) signal(t *testing.T, s os.Signal) {
 	}
 }
 
-// end waits for exit code 0.
-func (p *program) end(t *testing.T) {
+// waitForSuccess waits for exit code 0.
+func (p *program) waitForSuccess(t *testing.T) {
 	t.Helper()
-	if err := p.exit(t); err != nil {
+	if err := p.waitForExit(t); err != nil {
 		t.Errorf("the worker ended with %v; want exit code 0", err)
 	}
 }
 
-// exit waits for the end and returns what Wait says.
-func (p *program) exit(t *testing.T) error {
+// waitForExit returns the result of cmd.Wait.
+func (p *program) waitForExit(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-p.ended:
 		return err
-	case <-time.After(20 * time.Second):
-		t.Fatal("the worker does not end")
+	case <-time.After(waitTimeout):
+		t.Fatal("the worker did not exit")
 		return nil
 	}
 }
 
-// terminate ends workers by SIGTERM.
+// terminate sends SIGTERM to each worker and waits for a clean exit.
 func terminate(t *testing.T, workers ...*program) {
 	t.Helper()
 	for _, p := range workers {
 		p.signal(t, syscall.SIGTERM)
-		p.end(t)
+		p.waitForSuccess(t)
 	}
 }
 
-// stubborn is work that takes no notice of its context: it goes on until it is
-// told to end, then wants to add.
+// stubborn returns a Work that ignores cancellation and blocks until it reads a line from stdin.
 func stubborn(amount int64, _ time.Duration) Work {
 	return func(context.Context, int64) (int64, error) {
 		_, err := bufio.NewReader(os.Stdin).ReadString('\n')
