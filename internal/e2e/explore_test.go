@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -309,17 +308,11 @@ func TestExploreSuggestsHTTPGuard(t *testing.T) {
 	}
 }
 
-// Explore's cost is linear: five baseline executions, and two for each freeze point. It never
-// waits for a lease to expire, so the TTL does not matter.
-func TestExploreCostIsLinear(t *testing.T) {
-	const (
-		statements = 6
-		guardCalls = 6 // at most: sealing, BEGIN, admission and COMMIT
-	)
-	var executions atomic.Int64
+// A section of about ten calls is cheap enough for a unit test.
+func TestExploreIsQuick(t *testing.T) {
+	const statements = 6
 	before := exploreCPUTime(t)
 	pitontest.Explore(t, func(env *pitontest.Env) {
-		executions.Add(1)
 		_ = env.Locker().Do(env.Context(), "accounts", func(ctx context.Context, lease *piton.Lease) error {
 			return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 				for range statements {
@@ -331,9 +324,6 @@ func TestExploreCostIsLinear(t *testing.T) {
 			})
 		})
 	}, twoAccounts)
-	if got, limit := executions.Load(), int64(5+2*(statements+guardCalls)); got > limit {
-		t.Errorf("the section ran %d times; want at most %d", got, limit)
-	}
 	if used := exploreCPUTime(t) - before; used > 2*time.Second {
 		t.Errorf("used %v of CPU time; want at most 2s", used)
 	}

@@ -19,147 +19,139 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// LostBeforeExpired: all packets of the holder vanish, without a reset.
-func TestLossIsNotSignalledWhenCallsHang(t *testing.T) {
-	const (
-		rounds = 50
-		ttl    = 3 * time.Second
-	)
-	addr := servertest.StartRedis(t).Addr()
-	for wave := range rounds / 10 {
-		var all sync.WaitGroup
-		for n := range 10 {
-			lock := fmt.Sprintf("black hole %d.%d", wave, n)
-			c, proxy := proxied(t, addr)
-			holder, contender := newLocker(t, c, piton.WithTTL(ttl)), newLocker(t, onRedis(t, addr), piton.WithTTL(ttl))
-			all.Go(func() {
-				start := time.Now()
-				lease, err := holder.Acquire(t.Context(), lock)
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				granted := make(chan time.Time, 1)
-				go func() {
-					next, err := contender.Acquire(t.Context(), lock)
-					granted <- time.Now()
-					if err == nil {
-						err = next.Release(context.Background())
-					}
-					if err != nil {
-						t.Error(err)
-					}
-				}()
-				// A machine that stands still holds up any timer: by how much is none of the lease's doing.
-				until, late := lease.Until(), make(chan time.Duration, 1)
-				time.AfterFunc(time.Until(until), func() { late <- time.Since(until) })
-				<-time.After(100 * time.Millisecond)
-				proxy.Cut()
-				<-lease.Done()
-				ended := time.Now()
-				next := <-granted
-				lateness := <-late
-				if took := ended.Sub(start); took-lateness >= ttl {
-					t.Errorf("%s: the holder's context ended after %v, where a timer was late by %v; want before %v", lock, took, lateness, ttl)
-				}
-				if !next.Add(lateness).After(ended) || next.Sub(start) < ttl-50*time.Millisecond {
-					t.Errorf("%s: granted to the next %v after the start, the holder's end was at %v", lock, next.Sub(start), ended.Sub(start))
-				}
-				if !errors.Is(lease.Err(), piton.ErrLost) {
-					t.Errorf("%s: %v", lock, lease.Err())
-				}
-			})
-		}
-		all.Wait()
+// waitForLeaseDeadline waits for the lease's context to be canceled by the Locker itself, without
+// a call to Err, and checks that this happens by the lease deadline.
+func waitForLeaseDeadline(t *testing.T, lease *piton.Lease) {
+	t.Helper()
+	<-lease.Done()
+	if late := time.Since(lease.Until()); late > leaseSlack {
+		t.Errorf("%v: canceled %v after the lease deadline", lease.Fence(), late)
 	}
 }
 
-// Renewal goes on in the second life of a lock that was lost in an outage.
-func TestRenewalStopsSilently(t *testing.T) {
-	const ttl = 3 * time.Second
+// LostBeforeExpired: the holder's packets are silently dropped.
+func TestLongLeaseEndsBeforeTakeover(t *testing.T) {
+	t.Parallel()
+	const ttl = 9 * time.Second
+	addr := servertest.StartRedis(t).Addr()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for n := range 50 {
+		lock := fmt.Sprintf("partitioned %d", n)
+		c, proxy := proxied(t, addr)
+		contender := newLocker(t, onRedis(t, addr))
+		start := time.Now()
+		lease := acquire(t, newLocker(t, c, piton.WithTTL(ttl)), lock)
+		proxy.Cut()
+		cut := time.Now()
+		wg.Go(func() {
+			err := contender.Do(t.Context(), lock, func(context.Context, *piton.Lease) error {
+				granted := time.Now()
+				waitForLeaseDeadline(t, lease)
+				deadline := lease.Until()
+				if !deadline.Before(granted) || deadline.Sub(cut) >= ttl {
+					t.Errorf("%s: lease deadline %v after the cut, takeover after %v", lock, deadline.Sub(cut), granted.Sub(cut))
+				}
+				if took := granted.Sub(start); took < ttl-50*time.Millisecond {
+					t.Errorf("%s: taken over after %v; want at least %v", lock, took, ttl)
+				}
+				return nil
+			})
+			if err != nil || !errors.Is(lease.Err(), piton.ErrLost) {
+				t.Errorf("%s: contender: %v; holder: %v", lock, err, lease.Err())
+			}
+		})
+	}
+}
+
+// A Locker that lost a lock in an outage renews the same lock when it acquires it again.
+func TestLongRenewalResumesAfterOutage(t *testing.T) {
+	t.Parallel()
+	const ttl = 9 * time.Second
 	addr := servertest.StartRedis(t).Addr()
 	c, proxy := proxied(t, addr)
 	direct := onRedis(t, addr)
-	l := newLocker(t, c, piton.WithTTL(ttl))
+	l := newLocker(t, c, piton.WithTTL(ttl), piton.WithHeartbeat(2*time.Second))
 	first := acquire(t, l, "a")
-	cut := time.Now()
 	proxy.Cut()
-	<-first.Done()
-	if took := time.Since(cut); took > ttl {
-		t.Errorf("lost %v after the cut", took)
-	}
-	after(t, 5*time.Second-time.Since(cut))
+	waitForLeaseDeadline(t, first)
+	servertest.Eventually(t, time.Minute, func() bool {
+		_, held, err := direct.Get(t.Context(), "a")
+		return err == nil && !held
+	}, "the grant expires")
 	proxy.Heal()
 	proxy.ResetAll()
 	second := acquire(t, l, "a")
 	if second.Token() <= first.Token() {
 		t.Errorf("token %d after %d", second.Token(), first.Token())
 	}
-	poller := newLocker(t, direct, piton.WithTTL(ttl))
-	for start := time.Now(); time.Since(start) < 12*time.Second; after(t, 100*time.Millisecond) {
+	poller := newLocker(t, direct)
+	for start := time.Now(); time.Since(start) < ttl*4/3; after(t, 100*time.Millisecond) {
 		held, ok, err := direct.Get(t.Context(), "a")
-		if err != nil || !ok || held.Token != second.Token() || held.Remaining < 1500*time.Millisecond {
-			t.Fatalf("%v into the second hold: %+v, held %v, %v", time.Since(start), held, ok, err)
+		if err != nil || !ok || held.Token != second.Token() || held.Remaining < ttl/3 {
+			t.Fatalf("%v into the second lease: %+v, held %v, %v", time.Since(start), held, ok, err)
 		}
 		if _, err := poller.TryAcquire(t.Context(), "a"); !errors.Is(err, piton.ErrHeld) {
-			t.Fatalf("%v into the second hold another one got %v", time.Since(start), err)
+			t.Fatalf("%v into the second lease: TryAcquire = %v", time.Since(start), err)
 		}
 	}
 	release(t, second)
 }
 
-// One failed heartbeat is not a loss; when all fail, the loss comes in time.
-func TestTransientErrorIsNotALoss(t *testing.T) {
-	const ttl = 3 * time.Second
-	t.Run("reset connection", func(t *testing.T) {
-		c, proxy := proxied(t, servertest.StartRedis(t).Addr())
-		lease := acquire(t, newLocker(t, c, piton.WithTTL(ttl)), "a")
-		token := lease.Token()
-		for range 8 {
-			proxy.ResetAll()
-			after(t, ttl/3)
-		}
+// A lease survives transient errors, but is lost by its deadline if every renewal fails.
+func TestLongRenewalErrors(t *testing.T) {
+	t.Parallel()
+	const heartbeat = 3 * time.Second
+	hold := func(t *testing.T, c piton.Coordinator) *piton.Lease {
+		return acquire(t, newLocker(t, c, piton.WithHeartbeat(heartbeat)), "a")
+	}
+	wantRenewal := func(t *testing.T, lease *piton.Lease) {
+		t.Helper()
+		token, deadline := lease.Token(), lease.Until()
+		servertest.Eventually(t, time.Minute, func() bool {
+			return lease.Err() != nil || lease.Until().Sub(deadline) > heartbeat/2
+		}, "a renewal")
 		if lease.Err() != nil || lease.Token() != token {
-			t.Errorf("%v", lease.Err())
+			t.Fatalf("token %d, was %d: %v", lease.Token(), token, lease.Err())
+		}
+	}
+	t.Run("reset connection", func(t *testing.T) {
+		t.Parallel()
+		c, proxy := proxied(t, servertest.StartRedis(t).Addr())
+		lease := hold(t, c)
+		for range 4 {
+			proxy.ResetAll()
+			wantRenewal(t, lease)
 		}
 		release(t, lease)
 	})
 	t.Run("server restarts", func(t *testing.T) {
+		t.Parallel()
 		server := servertest.StartRedis(t)
-		lease := acquire(t, newLocker(t, onRedis(t, server.Addr()), piton.WithTTL(3*ttl)), "a")
+		lease := acquire(t, newLocker(t, onRedis(t, server.Addr())), "a")
 		server.Restart(t)
-		after(t, 3*ttl)
-		if lease.Err() != nil {
-			t.Error(lease.Err())
-		}
+		wantRenewal(t, lease)
 		release(t, lease)
 	})
 	t.Run("busy file", func(t *testing.T) {
+		t.Parallel()
 		path := filepath.Join(t.TempDir(), "locks.db")
-		l := newLocker(t, openFile(t, path), piton.WithTTL(10*time.Second), piton.WithHeartbeat(2*time.Second))
-		lease := acquire(t, l, "a")
+		lease := hold(t, openFile(t, path))
 		tx, err := openSQLite(t, path).Begin()
 		must(t, err)
-		after(t, 5*time.Second) // over a heartbeat and more
+		after(t, 2*heartbeat) // blocks the whole first heartbeat
 		must(t, tx.Rollback())
-		after(t, 3*time.Second)
-		if lease.Err() != nil {
-			t.Error(lease.Err())
-		}
+		wantRenewal(t, lease)
 		release(t, lease)
 	})
 	t.Run("every renewal", func(t *testing.T) {
+		t.Parallel()
 		c, proxy := proxied(t, servertest.StartRedis(t).Addr())
-		lease := acquire(t, newLocker(t, c, piton.WithTTL(ttl)), "a")
-		start := time.Now()
+		lease := acquire(t, newLocker(t, c, piton.WithTTL(3*heartbeat)), "a")
 		proxy.Set(faultproxy.ToServer, mode(t, "reset"))
-		<-lease.Done()
-		// The client makes several tries of each call, which may take all the time
-		// that is left.
+		waitForLeaseDeadline(t, lease)
+		// The client library's own retries may use up the rest of the lease.
 		wantLost(t, lease.Err(), piton.ReasonRenewal, piton.ReasonExpired)
-		if took := time.Since(start); took >= ttl {
-			t.Errorf("lost after %v; want before %v", took, ttl)
-		}
 	})
 }
 
@@ -170,57 +162,50 @@ func mode(tb testing.TB, text string) faultproxy.Mode {
 	return m
 }
 
-// UnknownIsNotNo: a cancelled Acquire leaves no orphan.
-func TestOrphanLockFromCancelledAcquire(t *testing.T) {
+// UnknownIsNotNo: Acquire times out before or after its request arrives, and never sees the grant.
+func TestCanceledAcquireLeavesNoOrphan(t *testing.T) {
+	t.Parallel()
 	addr := servertest.StartRedis(t).Addr()
-	c, proxy := proxied(t, addr)
-	release(t, acquire(t, newLocker(t, c), "warm up: the connection and the scripts"))
-	slow := mode(t, "delay 200ms")
-	proxy.Set(faultproxy.ToServer, slow)
-	proxy.Set(faultproxy.ToClient, slow)
-	const rounds = 40
-	l := newLocker(t, c, piton.WithTTL(5*time.Second))
-	other := newLocker(t, onRedis(t, addr), piton.WithTTL(5*time.Second))
-	var all sync.WaitGroup
-	for n := range rounds {
-		all.Go(func() {
-			lock := fmt.Sprintf("orphan %d", n)
-			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond+rand.N(250*time.Millisecond))
+	other := newLocker(t, onRedis(t, addr))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for n := range 40 {
+		lock := fmt.Sprintf("orphan %d", n)
+		c, proxy := proxied(t, addr)
+		l := newLocker(t, c, piton.WithTTL(time.Hour)) // too long to expire during the test
+		release(t, acquire(t, l, lock))                // connect and load the scripts
+		proxy.Set(faultproxy.ToServer, faultproxy.Delay(200*time.Millisecond))
+		proxy.Set(faultproxy.ToClient, faultproxy.Hole)
+		wg.Go(func() {
+			deadline := time.Now().Add(100*time.Millisecond + rand.N(250*time.Millisecond))
+			ctx, cancel := context.WithDeadline(t.Context(), deadline)
 			defer cancel()
-			deadline, _ := ctx.Deadline()
 			_, err := l.Acquire(ctx, lock)
-			if late := time.Since(deadline); late > 200*time.Millisecond { // 50 ms, and a busy machine
-				t.Errorf("returned %v after its context ended", late)
+			if late := time.Since(deadline); late > leaseSlack || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("Acquire = %v, %v after its deadline", err, late)
 			}
-			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %v", err)
-			}
-			// Much less than the TTL: it was given back, it did not just end.
-			wait, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-			defer cancel()
-			lease, err := other.Acquire(wait, lock)
-			if err != nil {
-				t.Errorf("another one, 3s later: %v", err)
-				return
-			}
-			if err := lease.Release(context.Background()); err != nil {
+			proxy.Set(faultproxy.ToClient, faultproxy.Pass)
+			if err := l.Close(t.Context()); err != nil { // waits for the cleanup
 				t.Error(err)
+			}
+			ctx, cancel = context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			if err := other.Do(ctx, lock, func(context.Context, *piton.Lease) error { return nil }); err != nil {
+				t.Errorf("after the cleanup: %v", err)
 			}
 		})
 	}
-	all.Wait()
-	proxy.Heal()
 }
 
-// RenewOnlyOwn: a renewal that comes late, after another was granted.
-func TestRenewalWithoutOwnershipCheck(t *testing.T) {
-	const ttl = 3 * time.Second
+// RenewOnlyOwn: a delayed renewal arrives after the lock has a new holder.
+func TestLongLateRenewalLeavesSuccessorIntact(t *testing.T) {
+	t.Parallel()
 	addr := servertest.StartRedis(t).Addr()
 	c, proxy := proxied(t, addr)
 	direct := onRedis(t, addr)
-	a := acquire(t, newLocker(t, c, piton.WithTTL(ttl)), "a")
-	proxy.Set(faultproxy.ToServer, mode(t, "hole")) // the renewals are kept, and delivered later
-	b := acquire(t, newLocker(t, direct, piton.WithTTL(ttl), piton.WithHeartbeat(1400*time.Millisecond)), "a")
+	a := acquire(t, newLocker(t, c, piton.WithTTL(6*time.Second)), "a")
+	proxy.Set(faultproxy.ToServer, faultproxy.Hole) // holds renewals until Heal
+	b := acquire(t, newLocker(t, direct, piton.WithTTL(time.Hour)), "a")
 	if b.Token() <= a.Token() || a.Err() == nil {
 		t.Fatalf("B has token %d after %d, A is %v", b.Token(), a.Token(), a.Err())
 	}
@@ -230,7 +215,7 @@ func TestRenewalWithoutOwnershipCheck(t *testing.T) {
 	after(t, 300*time.Millisecond)
 	held, _, err := direct.Get(t.Context(), "a")
 	must(t, err)
-	if held.Token != b.Token() || held.Remaining > before.Remaining {
+	if held.Token != b.Token() || held.Remaining > before.Remaining || held.Remaining < time.Hour/2 {
 		t.Errorf("before the late renewal %+v, after it %+v", before, held)
 	}
 	err = a.Release(t.Context())
@@ -243,8 +228,8 @@ func TestRenewalWithoutOwnershipCheck(t *testing.T) {
 	release(t, b)
 }
 
-// TokenHeals: the coordinator forgets everything while a lease is held.
-func TestMemoryLossIsRepairedByTheStorage(t *testing.T) {
+// TokenHeals: the coordinator loses its data while a lease is held.
+func TestTokenIsRepairedAfterDataLoss(t *testing.T) {
 	server := servertest.StartRedis(t)
 	db, err := sql.Open("pgx", postgresDSN(t))
 	must(t, err)
@@ -254,8 +239,8 @@ func TestMemoryLossIsRepairedByTheStorage(t *testing.T) {
 	must(t, guard.Migrate(t.Context()))
 	_, err = db.Exec("CREATE TABLE t (v int)")
 	must(t, err)
-	high := piton.Fence{Lock: "a", Token: 1 << 50, Holder: "a holder of the far future"}
-	must(t, guard.Seal(t.Context(), high)) // above any clock of Redis
+	high := piton.Fence{Lock: "a", Token: 1 << 50, Holder: "earlier"}
+	must(t, guard.Seal(t.Context(), high)) // above any token that Redis derives from its clock
 
 	client := redis.NewClient(&redis.Options{Addr: server.Addr()})
 	defer func() { must(t, client.Close()) }()
@@ -285,8 +270,7 @@ func TestMemoryLossIsRepairedByTheStorage(t *testing.T) {
 	release(t, next)
 }
 
-// A release whose connection is reset can be repeated.
-func TestReleaseNotConfirmed(t *testing.T) {
+func TestReleaseRetryAfterConnectionReset(t *testing.T) {
 	addr := servertest.StartRedis(t).Addr()
 	c, proxy := proxied(t, addr)
 	lease := acquire(t, newLocker(t, c, piton.WithTTL(20*time.Second)), "a")
@@ -305,40 +289,47 @@ func TestReleaseNotConfirmed(t *testing.T) {
 	}
 }
 
-// The TTL that the coordinator keeps is the TTL that was asked for.
+// The coordinator stores the requested TTL, without unit errors or rounding to seconds.
 func TestTTLUnitsAndRounding(t *testing.T) {
+	const tolerance = 200 * time.Millisecond
 	eachExact(t, func(t *testing.T, client func() coordinator) {
 		c := client()
-		for _, ttl := range []time.Duration{999 * time.Millisecond, 1500 * time.Millisecond, 2 * time.Second, 30 * time.Second} {
-			r := piton.Request{Lock: ttl.String(), Holder: "h", TTL: ttl}
-			check := func(what string, g piton.Grant, err error) {
-				t.Helper()
-				must(t, err)
-				held, ok, err := c.Get(t.Context(), r.Lock)
-				must(t, err)
-				if !ok || held.Remaining > ttl || held.Remaining < ttl-200*time.Millisecond || g.TTL > ttl || g.TTL < ttl-200*time.Millisecond {
-					t.Errorf("%s for %v: %v left, granted %v", what, ttl, held.Remaining, g.TTL)
-				}
+		// check allows for the time since the request was sent. A short grant may have expired.
+		check := func(what string, g piton.Grant, ttl time.Duration, sent time.Time) {
+			t.Helper()
+			held, _, err := c.Get(t.Context(), g.Lock)
+			must(t, err)
+			atLeast := ttl - time.Since(sent) - tolerance
+			if held.Remaining > ttl || held.Remaining < atLeast || g.TTL > ttl || g.TTL < ttl-tolerance {
+				t.Errorf("%s for %v: %v left, granted %v", what, ttl, held.Remaining, g.TTL)
 			}
-			g, err := c.Acquire(t.Context(), r)
-			check("acquired", g, err)
-			again, err := c.Renew(t.Context(), g)
-			check("renewed", again, err)
-			ttl += time.Second
-			r.TTL, again.TTL = ttl, ttl
-			g, err = c.Renew(t.Context(), again)
-			check("renewed for longer", g, err)
+		}
+		for _, ttl := range []time.Duration{999 * time.Millisecond, 1500 * time.Millisecond, 2 * time.Second, 30500 * time.Millisecond} {
+			start := time.Now()
+			g, err := c.Acquire(t.Context(), piton.Request{Lock: ttl.String(), Holder: "h", TTL: ttl})
+			must(t, err)
+			check("acquired", g, ttl, start)
+			for _, renewFor := range []time.Duration{ttl, ttl + time.Second} {
+				sent := time.Now()
+				g.TTL = renewFor
+				g, err = c.Renew(t.Context(), g)
+				if errors.Is(err, piton.ErrLost) && time.Since(start) > ttl-tolerance {
+					break // expired on time
+				}
+				must(t, err)
+				check("renewed", g, renewFor, sent)
+			}
 		}
 	})
 }
 
-// Many clients with the same owner label, never two holders.
-func TestIdentityCollision(t *testing.T) {
+// Clients that share an owner label still exclude each other.
+func TestLongSharedOwnerLabel(t *testing.T) {
 	eachCoordinator(t, func(t *testing.T, client func() coordinator) {
 		var inside, turns atomic.Int64
 		var all sync.WaitGroup
 		for range 3 {
-			l := newLocker(t, client(), piton.WithOwner("host-1 pid 1"), piton.WithTTL(5*time.Second))
+			l := newLocker(t, client(), piton.WithOwner("host-1 pid 1"))
 			all.Go(func() {
 				for range 60 {
 					err := l.Do(t.Context(), "a", func(_ context.Context, lease *piton.Lease) error {

@@ -17,15 +17,19 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// coordinator is what every coordinator of this repository is.
+// leaseSlack is added to upper bounds on elapsed time, for overloaded machines. The tests of the
+// root package check the exact times with a fake clock.
+const leaseSlack = 5 * time.Second
+
+// coordinator is implemented by every driver in this repository.
 type coordinator interface {
 	piton.Coordinator
 	piton.Inspector
 	piton.Breaker
 }
 
-// eachCoordinator runs a test on every coordinator. client opens another client
-// of the same coordinator, as another process would.
+// eachCoordinator runs a test on the coordinators of eachExact and on etcd. Each call to client
+// opens a new connection to the same coordinator.
 func eachCoordinator(t *testing.T, test func(t *testing.T, client func() coordinator)) {
 	eachExact(t, test)
 	t.Run("etcdlock", func(t *testing.T) {
@@ -34,8 +38,7 @@ func eachCoordinator(t *testing.T, test func(t *testing.T, client func() coordin
 	})
 }
 
-// eachExact runs a test on every coordinator that grants any TTL to the
-// millisecond; etcd has whole seconds.
+// eachExact runs a test on the coordinators whose TTLs have millisecond precision.
 func eachExact(t *testing.T, test func(t *testing.T, client func() coordinator)) {
 	t.Run("memlock", func(t *testing.T) {
 		c := memlock.New()
@@ -85,7 +88,7 @@ func onRedis(tb testing.TB, addr string) *redislock.Coordinator {
 	return c
 }
 
-// proxied is a coordinator on Redis behind a proxy that a test can break.
+// proxied connects to Redis through a fault-injecting proxy.
 func proxied(tb testing.TB, addr string) (*redislock.Coordinator, *faultproxy.Proxy) {
 	tb.Helper()
 	proxy := faultproxy.Start(tb, addr)
@@ -120,7 +123,7 @@ func release(tb testing.TB, lease *piton.Lease) {
 	must(tb, lease.Release(context.Background()))
 }
 
-// after waits for a time that the test itself is about, not for something to be ready.
+// after lets d elapse. To wait for a condition, use servertest.Eventually instead.
 func after(tb testing.TB, d time.Duration) {
 	tb.Helper()
 	select {

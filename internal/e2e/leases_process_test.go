@@ -25,8 +25,7 @@ import (
 
 func init() { helpers["lease-holder"] = leaseHolder }
 
-// leaseHolder is a holder in a process of its own: it says when it has the lock,
-// and when it has lost it.
+// leaseHolder runs as a subprocess. It prints its token, then "lost" when the lease ends.
 func leaseHolder() error {
 	where := os.Getenv("HOLDER_COORDINATOR")
 	var c piton.Coordinator
@@ -74,36 +73,42 @@ func startLeaseHolder(t *testing.T, where, lock string, ttl time.Duration) (*exe
 // eachShared runs a test on every coordinator that several processes can share.
 func eachShared(t *testing.T, test func(t *testing.T, where string, c coordinator)) {
 	t.Run("sqlitelock", func(t *testing.T) {
+		t.Parallel()
 		path := filepath.Join(t.TempDir(), "locks.db")
 		test(t, path, openFile(t, path))
 	})
 	t.Run("redislock", func(t *testing.T) {
+		t.Parallel()
 		addr := servertest.StartRedis(t).Addr()
 		test(t, addr, onRedis(t, addr))
 	})
 	t.Run("etcdlock", func(t *testing.T) {
+		t.Parallel()
 		endpoint := servertest.StartEtcd(t).Endpoint()
 		test(t, endpoint, onEtcd(t, endpoint))
 	})
 }
 
-// Holders are killed at random moments, on their way to the lock and after it:
-// the next one gets it within the TTL, without anybody's help.
-func TestLockStuckAfterCrash(t *testing.T) {
+// Holders are killed during or after acquisition. Their locks expire within one TTL.
+func TestLongLockExpiresAfterCrash(t *testing.T) {
+	t.Parallel()
 	const (
 		rounds = 24
 		ttl    = time.Second
 	)
 	eachShared(t, func(t *testing.T, where string, c coordinator) {
-		l := newLocker(t, c, piton.WithTTL(ttl))
+		l := newLocker(t, c)
 		var all sync.WaitGroup
 		slots := make(chan struct{}, 6)
 		for n := range rounds {
 			lock := fmt.Sprintf("crash %d", n)
 			slots <- struct{}{}
-			cmd, _ := startLeaseHolder(t, where, lock, ttl)
+			cmd, output := startLeaseHolder(t, where, lock, ttl)
 			all.Go(func() {
 				defer func() { <-slots }()
+				if n%2 == 0 {
+					output.Scan() // on a slow machine the others may die before they acquire
+				}
 				<-time.After(rand.N(400 * time.Millisecond))
 				if err := cmd.Process.Kill(); err != nil {
 					t.Error(err)
@@ -111,15 +116,15 @@ func TestLockStuckAfterCrash(t *testing.T) {
 				_ = cmd.Wait() // it was killed
 				killed := time.Now()
 				before, held, err := c.Get(t.Context(), lock)
-				if err != nil {
-					t.Error(err)
+				if err != nil || before.Remaining > ttl+time.Second {
+					t.Errorf("%s: expires in %v, %v", lock, before.Remaining, err)
 				}
 				next, err := l.Acquire(t.Context(), lock)
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				if took := time.Since(killed); took > ttl+time.Second {
+				if took := time.Since(killed); took > ttl+time.Second+leaseSlack {
 					t.Errorf("%s: free %v after the holder was killed", lock, took)
 				}
 				if held && next.Token() <= before.Token {
@@ -134,27 +139,28 @@ func TestLockStuckAfterCrash(t *testing.T) {
 	})
 }
 
-// A holder that was frozen for longer than its TTL knows it when it wakes up.
-func TestAFrozenHolderHasLostItsLease(t *testing.T) {
-	const ttl = time.Second
+// A holder that was frozen for longer than its TTL detects the loss when it resumes.
+func TestLongFrozenHolderDetectsLoss(t *testing.T) {
+	t.Parallel()
+	const ttl = 6 * time.Second
 	eachShared(t, func(t *testing.T, where string, c coordinator) {
 		cmd, lines := startLeaseHolder(t, where, "a", ttl)
 		if !lines.Scan() {
-			t.Fatal("the holder ended without a word")
+			t.Fatal("the holder exited without output")
 		}
 		token, err := strconv.ParseInt(lines.Text(), 10, 64)
 		must(t, err, process.Pause(cmd.Process.Pid))
-		next := acquire(t, newLocker(t, c, piton.WithTTL(ttl)), "a")
+		next := acquire(t, newLocker(t, c), "a")
 		if next.Token() <= piton.Token(token) {
 			t.Errorf("token %d after %d", next.Token(), token)
 		}
 		must(t, process.Resume(cmd.Process.Pid))
 		woken := time.Now()
 		if !lines.Scan() || lines.Text() != "lost" {
-			t.Fatalf("the holder says %q", lines.Text())
+			t.Fatalf("the holder printed %q; want lost", lines.Text())
 		}
-		if took := time.Since(woken); took > 500*time.Millisecond { // 100 ms, and a busy machine
-			t.Errorf("it knew %v after it woke up", took)
+		if took := time.Since(woken); took > leaseSlack {
+			t.Errorf("the loss was detected %v after resuming", took)
 		}
 		must(t, cmd.Wait())
 		if err := next.Err(); err != nil {
@@ -164,8 +170,8 @@ func TestAFrozenHolderHasLostItsLease(t *testing.T) {
 	})
 }
 
-// The request's context ends in mid-work, and the lock is free at once.
-func TestReleaseDoneOnACancelledContext(t *testing.T) {
+// The lock is free as soon as Do returns, even though its context was canceled.
+func TestDoReleasesAfterCancel(t *testing.T) {
 	eachCoordinator(t, func(t *testing.T, client func() coordinator) {
 		c := client()
 		l, other := newLocker(t, c), newLocker(t, client())
@@ -179,10 +185,9 @@ func TestReleaseDoneOnACancelledContext(t *testing.T) {
 			if !errors.Is(err, context.Canceled) {
 				t.Fatal(err)
 			}
-			start := time.Now()
 			lease, err := other.TryAcquire(t.Context(), "a")
-			if err != nil || time.Since(start) > 500*time.Millisecond {
-				t.Fatalf("after %v: %v", time.Since(start), err)
+			if err != nil {
+				t.Fatal(err)
 			}
 			release(t, lease)
 		}

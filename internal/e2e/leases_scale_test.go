@@ -19,17 +19,21 @@ import (
 )
 
 var (
-	names = flag.Int("names", 12_000, "how many lock names TestNothingLeftOfManyNames uses once")
-	hold  = flag.Duration("hold", 20*time.Second, "how long TestTenThousandLeases holds its leases")
+	names = flag.Int("names", 12_000, "number of lock names in TestLongSingleUseNamesDoNotLeak")
+	hold  = flag.Duration("hold", 15*time.Second, "how long TestLongTenThousandLeases holds its leases")
 )
 
-// Ten thousand leases of one process: no goroutine each, all renewed, none lost.
-func TestTenThousandLeases(t *testing.T) {
-	const leases = 10_000
+// One Locker renews ten thousand leases without a goroutine for each.
+func TestLongTenThousandLeases(t *testing.T) {
+	const (
+		leases    = 10_000
+		heartbeat = 5 * time.Second
+	)
+	baseline := runtime.NumGoroutine()
 	addr := servertest.StartRedis(t).Addr()
 	c := onRedis(t, addr)
 	var renewed, lost atomic.Int64
-	l := newLocker(t, c, piton.WithTTL(15*time.Second), piton.WithObserver(func(e piton.Event) {
+	l := newLocker(t, c, piton.WithHeartbeat(heartbeat), piton.WithObserver(func(e piton.Event) {
 		switch e.Kind {
 		case piton.EventRenewed:
 			renewed.Add(1)
@@ -57,23 +61,26 @@ func TestTenThousandLeases(t *testing.T) {
 	}
 	lowest, most := time.Hour, 0
 	for start := time.Now(); time.Since(start) < *hold; after(t, 500*time.Millisecond) {
-		most = max(most, runtime.NumGoroutine())
+		most = max(most, runtime.NumGoroutine()-baseline)
 		for _, lease := range held {
 			lowest = min(lowest, time.Until(lease.Until()))
 		}
 	}
-	t.Logf("at most %d goroutines; lowest time left %v of 15s; %d renewals", most, lowest.Round(time.Millisecond), renewed.Load())
+	t.Logf("at most %d goroutines; least time left %v; %d renewals", most, lowest.Round(time.Millisecond), renewed.Load())
 	if most > 200 {
 		t.Errorf("up to %d goroutines for %d leases", most, leases)
 	}
-	if want := int64(leases) * int64(*hold/(5*time.Second)-1); renewed.Load() < want {
+	if want := int64(leases) * int64(*hold/heartbeat-1); renewed.Load() < want {
 		t.Errorf("%d renewals; want %d or more", renewed.Load(), want)
 	}
+	slots := make(chan struct{}, 100) // so that releases do not time out waiting for a connection
 	for _, lease := range held {
 		if err := lease.Err(); err != nil {
 			t.Fatal(err)
 		}
+		slots <- struct{}{}
 		all.Go(func() {
+			defer func() { <-slots }()
 			if err := lease.Release(context.Background()); err != nil {
 				t.Error(err)
 			}
@@ -85,9 +92,9 @@ func TestTenThousandLeases(t *testing.T) {
 	}
 }
 
-// Many names, each locked once: what is left is bounded, in the process and at
-// the coordinator. The full size is -names 1000000.
-func TestNothingLeftOfManyNames(t *testing.T) {
+// NothingLeft: single-use names leave a bounded amount of state in the process and the
+// coordinator. Use -names 1000000 for the full size.
+func TestLongSingleUseNamesDoNotLeak(t *testing.T) {
 	cycle := func(t *testing.T, c piton.Coordinator, workers int) {
 		t.Helper()
 		l := newLocker(t, c)
