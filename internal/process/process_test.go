@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package process
 
@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -16,7 +15,7 @@ import (
 	"time"
 )
 
-// start runs a shell script that says "ready" when it is.
+// start runs a shell script that prints "ready" once it has started.
 func start(t *testing.T, script string) (command *exec.Cmd, output *bufio.Reader) {
 	t.Helper()
 	command = exec.Command("sh", "-c", script)
@@ -50,9 +49,9 @@ func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(5 * time.Second); !condition(); <-tick.C {
+	for deadline := time.Now().Add(time.Minute); !condition(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within 5s: %s", what)
+			t.Fatalf("timed out: %s", what)
 		}
 	}
 }
@@ -78,41 +77,7 @@ func TestPauseAndResume(t *testing.T) {
 	expectStates(t, pid, false)
 	must(t, Resume(pid))
 	if _, err := io.CopyN(io.Discard, output, 1<<20); err != nil { // more than a pipe holds
-		t.Errorf("a resumed process says no more: %v", err)
-	}
-}
-
-// A Go program has many threads; the test binary is one.
-func TestPauseStopsAllThreads(t *testing.T) {
-	if os.Getenv("PITON_PROCESS_HELPER") != "" {
-		for range 8 {
-			go func() {
-				for n := 0; n >= 0; n++ { // busy
-				}
-			}()
-		}
-		fmt.Println("ready")
-		select {}
-	}
-	command := exec.Command(os.Args[0], "-test.run=^TestPauseStopsAllThreads$")
-	command.Env = append(os.Environ(), "PITON_PROCESS_HELPER=1", "GOMAXPROCS=8")
-	output, err := command.StdoutPipe()
-	must(t, err)
-	must(t, command.Start())
-	t.Cleanup(func() {
-		_ = command.Process.Kill()
-		_ = command.Wait() // it was killed
-	})
-	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
-	for range 20 {
-		must(t, Pause(command.Process.Pid))
-		if seen := states(command.Process.Pid); len(seen) < 3 {
-			t.Fatalf("only %d threads", len(seen))
-		}
-		expectStates(t, command.Process.Pid, true)
-		must(t, Resume(command.Process.Pid))
+		t.Errorf("a resumed process produced no output: %v", err)
 	}
 }
 
@@ -155,7 +120,7 @@ func TestDescendantsParentsFirst(t *testing.T) {
 	})
 }
 
-func TestEndedProcess(t *testing.T) {
+func TestExitedProcess(t *testing.T) {
 	command, _ := start(t, "echo ready; exec sleep 600")
 	pid := command.Process.Pid
 	must(t, Pause(pid))

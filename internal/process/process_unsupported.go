@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !unix
 
 package process
 
@@ -8,7 +8,7 @@ import (
 )
 
 func unsupported(pid int) error {
-	return fmt.Errorf("process %d: processes are paused on Linux only; this is %s", pid, runtime.GOOS)
+	return fmt.Errorf("process %d: pausing processes is not supported on %s", pid, runtime.GOOS)
 }
 
 // Pause fails on this system.
@@ -26,5 +26,5 @@ func ResumeTree(pid int) error { return unsupported(pid) }
 // Descendants fails on this system.
 func Descendants(pid int) ([]int, error) { return nil, unsupported(pid) }
 
-// Alive knows of no process on this system.
+// Alive reports false on this system.
 func Alive(int) bool { return false }
