@@ -7,12 +7,11 @@ import (
 	"strconv"
 )
 
-// BackUp stops the server in good order, copies its data folder, and starts it again.
-// What it returns stops the server and starts it with the copy, as often as it is
-// called. Redis has no folder of data alone.
+// BackUp restarts the server to take a cold copy of its data directory. Each call of restore
+// restarts the server from that copy. It does not support Redis.
 func (s *Server) BackUp(tb TB) (restore func(tb TB)) {
 	tb.Helper()
-	data, kept := filepath.Join(s.folder, "data"), filepath.Join(s.folder, "kept")
+	data, kept := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "kept")
 	s.Stop(tb)
 	s.must(tb, copyTree(data, kept, s.user))
 	s.Restart(tb)
@@ -24,19 +23,17 @@ func (s *Server) BackUp(tb TB) (restore func(tb TB)) {
 	}
 }
 
-// RestartEmpty kills the server and starts it without the data that it had. That is for
-// Redis, etcd and Consul; databases need theirs.
+// RestartEmpty kills a Redis, etcd or Consul server and restarts it without its data.
 func (s *Server) RestartEmpty(tb TB) {
 	tb.Helper()
 	s.Kill(tb)
 	for _, data := range []string{"data", "appendonlydir"} {
-		s.must(tb, os.RemoveAll(filepath.Join(s.folder, data)))
+		s.must(tb, os.RemoveAll(filepath.Join(s.dir, data)))
 	}
 	s.Restart(tb)
 }
 
-// Dump writes the database to a file with the server's own program. What it returns
-// puts the tables of the file in the place of those that are there.
+// Dump runs pg_dump or mariadb-dump. Calling load replaces the tables with those in the dump.
 func (d *Database) Dump(tb TB) (load func(tb TB)) {
 	tb.Helper()
 	file := filepath.Join(tb.TempDir(), d.Name+".sql")

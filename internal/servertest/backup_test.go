@@ -2,13 +2,13 @@ package servertest
 
 import "testing"
 
-func TestPostgresIsSetBack(t *testing.T) {
+func TestPostgresRestore(t *testing.T) {
 	t.Parallel()
 	s := StartPostgres(t)
 	setBack(t, s.Server, s.NewDatabase(t))
 }
 
-func TestMariaDBIsSetBack(t *testing.T) {
+func TestLongMariaDBRestore(t *testing.T) {
 	s := StartMariaDB(t)
 	setBack(t, s.Server, s.NewDatabase(t))
 }
@@ -29,7 +29,7 @@ func setBack(t *testing.T, server *Server, db *Database) {
 	}
 }
 
-func TestAPairLosesWritesAgainAndAgain(t *testing.T) {
+func TestRedisPairLosesWritesRepeatedly(t *testing.T) {
 	t.Parallel()
 	p := StartRedisPair(t)
 	p.Primary.Command(t, "SET", "n", "kept")

@@ -14,12 +14,12 @@ import (
 )
 
 // consulCall is one call of the member's HTTP interface.
-func consulCall(c *Consul, method, path, body string, within time.Duration) (string, error) {
+func consulCall(c *Consul, method, path, body string, timeout time.Duration) (string, error) {
 	request, err := http.NewRequest(method, "http://"+c.Addr()+"/v1/"+path, strings.NewReader(body))
 	if err != nil {
 		return "", err
 	}
-	client := http.Client{Timeout: within, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	reply, err := client.Do(request)
 	if err != nil {
 		return "", err
@@ -46,7 +46,7 @@ func expectConsul(t *testing.T, c *Consul, want string) {
 	}
 }
 
-func TestConsulRestartKeepsPortAndData(t *testing.T) {
+func TestLongConsulRestartKeepsPortAndData(t *testing.T) {
 	t.Parallel()
 	c := StartConsul(t)
 	addr, pid := c.Addr(), c.Pid()
@@ -72,12 +72,12 @@ func TestConsulRestartKeepsPortAndData(t *testing.T) {
 		}
 	}
 	c.Stop(t)
-	if strings.Contains(c.lastWords(), "panic") {
-		t.Error(c.lastWords())
+	if strings.Contains(c.logTail(), "panic") {
+		t.Error(c.logTail())
 	}
 }
 
-func TestConsulClusterReplacesItsLeader(t *testing.T) {
+func TestLongConsulClusterReplacesLeader(t *testing.T) {
 	t.Parallel()
 	c := StartConsulCluster(t)
 	first := c.Leader(t)

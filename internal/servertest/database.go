@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Database is a database of one test.
+// Database is a database that belongs to one test.
 type Database struct {
 	// Name needs no quoting in SQL.
 	Name string
@@ -15,15 +15,14 @@ type Database struct {
 	dump, load func(file string) error
 }
 
-// URL is what piton's command line takes: postgres://... or mysql://...
+// URL returns the postgres:// or mysql:// URL that the piton command accepts.
 func (d *Database) URL() string { return d.url }
 
-// DSN is what the driver takes: pgx or lib/pq, or go-sql-driver/mysql.
+// DSN returns the data source name for pgx, lib/pq or go-sql-driver/mysql.
 func (d *Database) DSN() string { return d.dsn }
 
-// Query runs statements with the server's own client program, and returns the
-// rows, one a line, with | between the columns of PostgreSQL and a tab between
-// those of MariaDB. An error fails the test.
+// Query runs statements with the server's command-line client and returns one line per row.
+// Columns are separated by | on PostgreSQL and by tabs on MariaDB. An error fails the test.
 func (d *Database) Query(tb TB, statements string) string {
 	tb.Helper()
 	rows, err := d.query(statements)
@@ -33,15 +32,14 @@ func (d *Database) Query(tb TB, statements string) string {
 	return rows
 }
 
-// Run is Query for statements that may fail: the error has what the client printed.
+// Run is like Query but returns the error, which includes the client's output.
 func (d *Database) Run(statements string) (rows string, err error) { return d.query(statements) }
 
-// newName is a database name that nobody else has.
+// newName returns a unique database name.
 func newName() string { return "piton_" + strings.ToLower(rand.Text()[:16]) }
 
-// create runs the statement that creates the database, and for shared servers
-// the one that drops it when the test ends. A server of the test's own may be
-// paused or gone by then and takes its databases with it.
+// create creates a database. Only on a shared server is it dropped when the test ends:
+// a private server may be paused by then, and is discarded anyway.
 func create(tb TB, server *Server, admin func(string) (string, error), create, drop string) {
 	tb.Helper()
 	if _, err := admin(create); err != nil {

@@ -10,9 +10,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 )
 
 // Etcd is a running etcd, alone or as a member of an [EtcdCluster].
@@ -20,16 +18,14 @@ type Etcd struct{ *Server }
 
 var sharedEtcd shared[*Etcd]
 
-// StartEtcd starts an etcd of one member for this test with the given further
-// command line arguments, of which the later ones win.
+// StartEtcd starts a single etcd member for this test. args override the default flags.
 func StartEtcd(tb TB, args ...string) *Etcd {
 	tb.Helper()
 	server, err := startEtcd(args...)
 	return own(tb, server, err)
 }
 
-// SharedEtcd returns the etcd that all tests of the binary share. Use keys that
-// contain something of the test's own, since nobody empties it.
+// SharedEtcd returns the server shared by all tests of the binary. Use unique keys.
 func SharedEtcd(tb TB) *Etcd {
 	tb.Helper()
 	return sharedEtcd.get(tb, func() (*Etcd, error) { return startEtcd() })
@@ -41,11 +37,10 @@ func (e *Etcd) URL() string { return "etcd://" + e.Addr() }
 // Endpoint is http://127.0.0.1:PORT.
 func (e *Etcd) Endpoint() string { return "http://" + e.Addr() }
 
-// Data is the member's data folder, for an end of the server with other data
-// ([Server.Stop], change, [Server.Restart]).
-func (e *Etcd) Data() string { return filepath.Join(e.folder, "data") }
+// Data returns the data directory, which a test may change while the server is stopped.
+func (e *Etcd) Data() string { return filepath.Join(e.dir, "data") }
 
-// soloTiming makes a member alone its own leader at once. It has nobody to wait for.
+// soloTiming lets a single member elect itself quickly.
 var soloTiming = []string{"--heartbeat-interval", "20", "--election-timeout", "100"}
 
 func startEtcd(args ...string) (*Etcd, error) {
@@ -64,13 +59,13 @@ func startEtcd(args ...string) (*Etcd, error) {
 	return e, nil
 }
 
-// newEtcd prepares one of the members, which are named with their peer ports.
+// newEtcd prepares one member. members maps each name to its peer port.
 func newEtcd(name string, members map[string]int, args []string) (*Etcd, error) {
 	binary, err := find("etcd", "etcd-server")
 	if err != nil {
 		return nil, err
 	}
-	folder, err := newFolder("etcd")
+	dir, err := newDir("etcd")
 	if err != nil {
 		return nil, err
 	}
@@ -80,13 +75,13 @@ func newEtcd(name string, members map[string]int, args []string) (*Etcd, error) 
 	}
 	peer := fmt.Sprintf("http://127.0.0.1:%d", members[name])
 	return &Etcd{&Server{
-		kind: "etcd", binary: binary, folder: folder, probe: probeEtcd, ending: syscall.SIGTERM,
-		// Releases before 3.5 ask for this on anything but amd64.
+		kind: "etcd", binary: binary, dir: dir, probe: probeEtcd, stopSignal: syscall.SIGTERM,
+		// Releases before 3.5 require this on anything but amd64.
 		env: []string{"ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH},
 		args: func(port int) []string {
 			client := "http://127.0.0.1:" + strconv.Itoa(port)
 			return append([]string{
-				"--name", name, "--data-dir", filepath.Join(folder, "data"),
+				"--name", name, "--data-dir", filepath.Join(dir, "data"),
 				"--listen-client-urls", client, "--advertise-client-urls", client,
 				"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 				"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-state", "new",
@@ -95,8 +90,7 @@ func newEtcd(name string, members map[string]int, args []string) (*Etcd, error) 
 	}}, nil
 }
 
-// probeEtcd asks whether the member is healthy: it knows a leader, and a write
-// or a read gets through.
+// probeEtcd checks that the member has a leader and can serve requests.
 func probeEtcd(conn net.Conn) error {
 	if _, err := fmt.Fprint(conn, "GET /health HTTP/1.0\r\n\r\n"); err != nil {
 		return err
@@ -107,62 +101,28 @@ func probeEtcd(conn net.Conn) error {
 	}
 	defer reply.Body.Close()
 	if reply.StatusCode != http.StatusOK {
-		return fmt.Errorf("/health was answered by %s", reply.Status)
+		return fmt.Errorf("/health returned %s", reply.Status)
 	}
 	return nil
 }
 
-// EtcdCluster is an etcd of several members, each a process of its own.
+// EtcdCluster is a cluster of etcd members.
 type EtcdCluster struct{ Members []*Etcd }
 
-// StartEtcdCluster starts an etcd of three members for this test. Its leader is
-// replaced about half a second after it stopped answering.
+// StartEtcdCluster starts three members for this test. An unresponsive leader is replaced
+// after about half a second.
 func StartEtcdCluster(tb TB, args ...string) *EtcdCluster {
 	tb.Helper()
-	c, err := startEtcdCluster(3, args...)
-	check(tb, err)
-	for _, m := range c.Members {
-		m.endWith(tb)
-	}
-	return c
-}
-
-func startEtcdCluster(size int, args ...string) (*EtcdCluster, error) {
-	peers, c := map[string]int{}, &EtcdCluster{}
-	for n := range size {
-		port, err := freePort()
-		if err != nil {
-			return nil, err
-		}
-		peers[fmt.Sprint("m", n)] = port
-	}
+	peers := map[string]int{"m0": FreePort(tb), "m1": FreePort(tb), "m2": FreePort(tb)}
 	args = append([]string{"--heartbeat-interval", "50", "--election-timeout", "500"}, args...)
-	for n := range size {
+	c := &EtcdCluster{}
+	for n := range len(peers) {
 		m, err := newEtcd(fmt.Sprint("m", n), peers, args)
-		if err != nil {
-			return nil, err
-		}
+		check(tb, err)
 		c.Members = append(c.Members, m)
 	}
-	// No member is ready before most of them run.
-	errs := make([]error, size)
-	var all sync.WaitGroup
-	for n, m := range c.Members {
-		all.Go(func() { errs[n] = m.start(freePort) })
-	}
-	all.Wait()
-	for _, err := range errs {
-		if err == nil {
-			continue
-		}
-		for n, m := range c.Members {
-			if errs[n] == nil {
-				_ = m.discard() // the reason for it is reported
-			}
-		}
-		return nil, err
-	}
-	return c, nil
+	startMembers(tb, c.Members)
+	return c
 }
 
 // Endpoints are the members' client addresses.
@@ -174,34 +134,14 @@ func (c *EtcdCluster) Endpoints() []string {
 	return all
 }
 
-// Leader returns the leader as its followers see it, at the latest after a few
-// elections. Members that do not answer are not asked twice.
+// Leader waits until a majority agrees on a responsive leader and returns it.
 func (c *EtcdCluster) Leader(tb TB) *Etcd {
 	tb.Helper()
-	var leader *Etcd
-	Eventually(tb, readyWithin, func() bool {
-		ids, votes := map[string]*Etcd{}, map[string]int{}
-		for _, m := range c.Members {
-			if id, its, err := m.status(); err == nil {
-				ids[id] = m
-				votes[its]++
-			}
-		}
-		for id, n := range votes {
-			if n > len(c.Members)/2 && ids[id] != nil {
-				leader = ids[id]
-				return true
-			}
-		}
-		return false
-	}, "a leader of most members")
-	return leader
+	return awaitLeader(tb, c.Members)
 }
 
-// status is the member's id and that of its leader.
 func (e *Etcd) status() (id, leader string, err error) {
-	client := http.Client{Timeout: 300 * time.Millisecond, Transport: &http.Transport{DisableKeepAlives: true}}
-	reply, err := client.Post(e.Endpoint()+"/v3/maintenance/status", "application/json", strings.NewReader("{}"))
+	reply, err := statusClient.Post(e.Endpoint()+"/v3/maintenance/status", "application/json", strings.NewReader("{}"))
 	if err != nil {
 		return "", "", err
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // etcdCall is one call of the member's JSON interface.
-func etcdCall(e *Etcd, method string, request map[string]string, within time.Duration) (answer struct {
+func etcdCall(e *Etcd, method string, request map[string]string, timeout time.Duration) (answer struct {
 	Kvs []struct{ Value string }
 }, err error,
 ) {
@@ -27,7 +27,7 @@ func etcdCall(e *Etcd, method string, request map[string]string, within time.Dur
 	if err != nil {
 		return answer, err
 	}
-	client := http.Client{Timeout: within, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	reply, err := client.Post(e.Endpoint()+"/v3/kv/"+method, "application/json", strings.NewReader(string(body)))
 	if err != nil {
 		return answer, err
@@ -83,7 +83,7 @@ func TestEtcdRestartKeepsPortAndData(t *testing.T) {
 	}
 }
 
-func TestEtcdClusterReplacesItsLeader(t *testing.T) {
+func TestLongEtcdClusterReplacesLeader(t *testing.T) {
 	t.Parallel()
 	c := StartEtcdCluster(t)
 	if len(c.Endpoints()) != 3 {

@@ -31,23 +31,23 @@ func TestHelper(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fmt.Println("server", s.folder, s.Pid(), strings.Trim(fmt.Sprint(children), "[]"))
+			fmt.Println("server", s.dir, s.Pid(), strings.Trim(fmt.Sprint(children), "[]"))
 		}
 		fmt.Println("ready")
 		select {} // until killed
-	case "folders":
+	case "directories":
 		for range 500 {
-			_, err := newFolder("short")
+			_, err := newDir("short")
 			if err := errors.Join(err, endRun()); err != nil {
 				t.Fatal(err)
 			}
 		}
 	case "template":
-		folder, err := newFolder("slow")
+		dir, err := newDir("slow")
 		if err != nil {
 			t.Fatal(err)
 		}
-		fmt.Println(filepath.Dir(folder))
+		fmt.Println(filepath.Dir(dir))
 		_, err = template("slow", "/bin/cat", nil, func(string) (string, []string) { return "/bin/sh", []string{"-c", "/bin/sleep 100 & wait"} })
 		t.Fatal(err) // killed before
 	case "missing":
@@ -77,8 +77,8 @@ func requireAll(t *testing.T) {
 }
 
 // startRun starts another test run with a server of each kind and returns the
-// run's folder and all processes of the servers.
-func startRun(t *testing.T) (command *exec.Cmd, folder string, pids []int) {
+// run's directory and all processes of the servers.
+func startRun(t *testing.T) (command *exec.Cmd, dir string, pids []int) {
 	t.Helper()
 	requireAll(t)
 	command = helper(t, "servers")
@@ -94,17 +94,17 @@ func startRun(t *testing.T) (command *exec.Cmd, folder string, pids []int) {
 		_ = command.Process.Kill()
 		_ = command.Wait() // it was killed
 	})
-	var said []string
+	var message []string
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if lines.Text() == "ready" {
-			return command, folder, pids
+			return command, dir, pids
 		}
-		said = append(said, lines.Text())
+		message = append(message, lines.Text())
 		fields := strings.Fields(lines.Text())
 		if len(fields) < 3 || fields[0] != "server" {
 			continue
 		}
-		folder = filepath.Dir(fields[1])
+		dir = filepath.Dir(fields[1])
 		for _, field := range fields[2:] {
 			pid, err := strconv.Atoi(field)
 			if err != nil {
@@ -113,7 +113,7 @@ func startRun(t *testing.T) (command *exec.Cmd, folder string, pids []int) {
 			pids = append(pids, pid)
 		}
 	}
-	t.Fatalf("the other run has not become ready:\n%s", strings.Join(said, "\n"))
+	t.Fatalf("the other run has not become ready:\n%s", strings.Join(message, "\n"))
 	return nil, "", nil
 }
 
@@ -126,9 +126,9 @@ func living(pids []int) (alive []int) {
 	return alive
 }
 
-func TestKilledRunLeavesNoServer(t *testing.T) {
-	SharedRedis(t) // so that this run has its folder and has swept
-	command, folder, pids := startRun(t)
+func TestLongKilledRunLeavesNoServer(t *testing.T) {
+	SharedRedis(t) // so that this run has its directory and has swept
+	command, dir, pids := startRun(t)
 	if len(pids) < 6 || len(living(pids)) != len(pids) {
 		t.Fatalf("processes of the servers: %v, of which live %v; want one and one, and several of PostgreSQL", pids, living(pids))
 	}
@@ -138,7 +138,7 @@ func TestKilledRunLeavesNoServer(t *testing.T) {
 	if len(living(pids)) != len(pids) {
 		t.Fatal("sweeping has killed the servers of a living run")
 	}
-	before := memoryOf(t, folder)
+	before := memoryOf(t, dir)
 	if !strings.Contains(memory(t), before) {
 		t.Fatalf("PostgreSQL's shared memory %q is not in the system's list:\n%s", before, memory(t))
 	}
@@ -147,7 +147,7 @@ func TestKilledRunLeavesNoServer(t *testing.T) {
 	}
 	_ = command.Wait() // it was killed
 	Eventually(t, 5*time.Second, func() bool { return len(living(pids)) == 0 }, "end of all servers")
-	sweptAway(t, folder, pids)
+	sweptAway(t, dir, pids)
 	if strings.Contains(memory(t), before) {
 		t.Errorf("the killed PostgreSQL's shared memory %q is still there", before)
 	}
@@ -163,10 +163,10 @@ func memory(t *testing.T) string {
 	return strings.Join(strings.Fields(string(text)), " ")
 }
 
-// memoryOf is key and id of the shared memory of PostgreSQL in the run's folder.
-func memoryOf(t *testing.T, folder string) string {
+// memoryOf is key and id of the shared memory of PostgreSQL in the run's directory.
+func memoryOf(t *testing.T, dir string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(folder, "*/data/postmaster.pid"))
+	files, err := filepath.Glob(filepath.Join(dir, "*/data/postmaster.pid"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("PostgreSQL's pid files: %v, %v; want one", files, err)
 	}
@@ -180,16 +180,16 @@ func memoryOf(t *testing.T, folder string) string {
 // The kernel takes the end of the thread that started a process for the end of
 // the parent.
 func TestServerOutlivesTheStartingThread(t *testing.T) {
-	type started struct {
+	type startupTime struct {
 		server *Redis
 		err    error
 		thread int
 	}
-	result := make(chan started)
+	result := make(chan startupTime)
 	go func() {
 		runtime.LockOSThread() // and never unlock: the thread ends with this goroutine
 		server, err := startRedis()
-		result <- started{server, err, syscall.Gettid()}
+		result <- startupTime{server, err, syscall.Gettid()}
 	}()
 	got := <-result
 	server := own(t, got.server, got.err)
@@ -203,7 +203,7 @@ func TestServerOutlivesTheStartingThread(t *testing.T) {
 // A stopped child does not notice that its parent was killed; the next run has to.
 func TestNextRunRemovesPausedLeftovers(t *testing.T) {
 	SharedRedis(t)
-	command, folder, pids := startRun(t)
+	command, dir, pids := startRun(t)
 	for _, pid := range pids {
 		if err := process.Pause(pid); err != nil {
 			t.Fatal(err)
@@ -213,11 +213,11 @@ func TestNextRunRemovesPausedLeftovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = command.Wait() // it was killed
-	sweptAway(t, folder, pids)
+	sweptAway(t, dir, pids)
 }
 
 // What makes the data of a server has children, which work on when the run was killed.
-func TestNextRunEndsWhatMadeTemplates(t *testing.T) {
+func TestLongNextRunKillsTemplateBuilders(t *testing.T) {
 	SharedRedis(t)
 	command := helper(t, "template")
 	output, err := command.StdoutPipe()
@@ -227,9 +227,9 @@ func TestNextRunEndsWhatMadeTemplates(t *testing.T) {
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	folder := ""
-	for lines := bufio.NewScanner(output); !strings.HasPrefix(folder, run.base) && lines.Scan(); {
-		folder = lines.Text()
+	dir := ""
+	for lines := bufio.NewScanner(output); !strings.HasPrefix(dir, run.base) && lines.Scan(); {
+		dir = lines.Text()
 	}
 	var pids []int
 	Eventually(t, 5*time.Second, func() bool {
@@ -240,10 +240,10 @@ func TestNextRunEndsWhatMadeTemplates(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = command.Wait() // it was killed
-	sweptAway(t, folder, pids)
+	sweptAway(t, dir, pids)
 }
 
-func sweptAway(t *testing.T, folder string, pids []int) {
+func sweptAway(t *testing.T, dir string, pids []int) {
 	t.Helper()
 	if err := sweep(run.base); err != nil {
 		t.Fatal(err)
@@ -251,16 +251,16 @@ func sweptAway(t *testing.T, folder string, pids []int) {
 	if alive := living(pids); len(alive) > 0 {
 		t.Errorf("processes %v have outlived sweeping", alive)
 	}
-	if _, err := os.Stat(folder); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("folder of the killed run: %v; want none", err)
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("directory of the killed run: %v; want none", err)
 	}
 }
 
 // Runs begin and end at any time, as those of the packages of a module do.
-func TestRunsBeginWhileOthersEnd(t *testing.T) {
+func TestLongConcurrentRuns(t *testing.T) {
 	var all sync.WaitGroup
 	for range 4 {
-		command := helper(t, "folders")
+		command := helper(t, "directories")
 		all.Go(func() {
 			if output, err := command.CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, output)
@@ -310,7 +310,7 @@ func takesAnotherPort(t *testing.T, s *Server) {
 	}
 }
 
-func TestAnswersOfAnotherServerDoNotCount(t *testing.T) {
+func TestReadinessIgnoresOtherListeners(t *testing.T) {
 	other, s := StartRedis(t), StartRedis(t)
 	s.Kill(t)
 	s.port = other.port
@@ -319,7 +319,7 @@ func TestAnswersOfAnotherServerDoNotCount(t *testing.T) {
 	}
 }
 
-func TestFailedStartTellsLastWords(t *testing.T) {
+func TestFailedStartReportsLog(t *testing.T) {
 	_, err := startRedis("--maxmemory", "nonsense")
 	var missing *missingError
 	if errors.As(err, &missing) {
@@ -330,17 +330,17 @@ func TestFailedStartTellsLastWords(t *testing.T) {
 	}
 }
 
-// A server that cannot write has no last words, either.
-func TestFailedStartWithoutWords(t *testing.T) {
+// A server that cannot write leaves an empty log.
+func TestFailedStartWithEmptyLog(t *testing.T) {
 	s := StartRedis(t)
 	s.Kill(t)
 	s.binary = "/bin/false"
-	if err := s.launch(); err == nil || !strings.Contains(err.Error(), "is there room in "+s.folder) {
+	if err := s.launch(); err == nil || !strings.Contains(err.Error(), "is there room in "+s.dir) {
 		t.Errorf("error of a server that says nothing: %v", err)
 	}
 }
 
-func TestFolderForOtherUsers(t *testing.T) {
+func TestDirectoryForOtherUsers(t *testing.T) {
 	open, err := os.MkdirTemp("/tmp", "piton-servertest-open-")
 	if err != nil {
 		t.Skip(err)
@@ -354,12 +354,12 @@ func TestFolderForOtherUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Setenv("TMPDIR", open)
-		base, err := baseFolder()
+		base, err := baseDir()
 		if err != nil || strings.HasPrefix(base, open+"/") != test.inside {
-			t.Errorf("temporary folder %v: base folder %s, %v; want it inside: %v", test.mode, base, err, test.inside)
+			t.Errorf("temporary directory %v: base directory %s, %v; want it inside: %v", test.mode, base, err, test.inside)
 			continue
 		}
-		if err := passable(base); err != nil {
+		if err := checkSearchable(base); err != nil {
 			t.Error(err)
 		}
 	}

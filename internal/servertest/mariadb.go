@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// MariaDB is a running MariaDB server, or MySQL, see the package comment. Its superuser is
-// root, without a password.
+// MariaDB is a running MariaDB server, or MySQL if PITON_MYSQLD is set. Its superuser is root,
+// without a password.
 type MariaDB struct {
 	*Server
 	client string
@@ -21,8 +21,7 @@ type MariaDB struct {
 
 var sharedMariaDB shared[*MariaDB]
 
-// StartMariaDB starts a MariaDB server for this test with the given further
-// command line arguments, of which the later ones win: "--max-connections=9".
+// StartMariaDB starts a server for this test. args override the default flags.
 func StartMariaDB(tb TB, args ...string) *MariaDB {
 	tb.Helper()
 	server, err := startMariaDB(args...)
@@ -42,7 +41,7 @@ func (m *MariaDB) URL() string { return m.url("mysql") }
 func (m *MariaDB) DSN() string { return m.dsn("") }
 
 // NewDatabase creates a database for the test. On the shared server it is
-// dropped when the test ends; close open transactions on it before.
+// dropped when the test ends, so finish open transactions first.
 func (m *MariaDB) NewDatabase(tb TB) *Database {
 	tb.Helper()
 	name := newName()
@@ -68,9 +67,8 @@ func (m *MariaDB) query(database, statements string) (string, error) {
 		"--execute="+statements, database)
 }
 
-// asRoot is what MariaDB wants to be told when it runs as root. Another user is
-// not needed, and a change of users would make it forget that it must end with
-// the test process.
+// asRoot returns the flag that lets MariaDB run as root. Switching to another user instead
+// would clear the parent-death signal.
 func asRoot() []string {
 	if os.Geteuid() == 0 {
 		return []string{"--user=root"}
@@ -78,17 +76,17 @@ func asRoot() []string {
 	return nil
 }
 
-// flavour is what differs between MariaDB and MySQL.
-type flavour struct {
+// flavor holds the differences between MariaDB and MySQL.
+type flavor struct {
 	kind, binary string
-	make         func(data string) (program string, args []string) // a data folder
+	make         func(data string) (program string, args []string) // initializes a data directory
 	args         []string
 }
 
-// installed is MariaDB, or the MySQL that PITON_MYSQLD names.
-func installed() (f flavour, err error) {
+// installed returns the MySQL named by PITON_MYSQLD, or else MariaDB.
+func installed() (f flavor, err error) {
 	if path := os.Getenv("PITON_MYSQLD"); path != "" {
-		return flavour{
+		return flavor{
 			kind: "mysqld", binary: path,
 			make: func(data string) (string, []string) {
 				return path, append([]string{"--no-defaults", "--initialize-insecure", "--datadir=" + data, "--innodb-redo-log-capacity=32M"}, asRoot()...)
@@ -96,7 +94,7 @@ func installed() (f flavour, err error) {
 			args: []string{"--mysqlx=OFF", "--secure-file-priv=NULL", "--innodb-redo-log-capacity=32M"},
 		}, nil
 	}
-	f = flavour{kind: "mariadbd", args: []string{"--innodb-log-file-size=8M", "--performance-schema=OFF"}}
+	f = flavor{kind: "mariadbd", args: []string{"--innodb-log-file-size=8M", "--performance-schema=OFF"}}
 	if f.binary, err = find("mariadbd", "mariadb-server"); err != nil {
 		return f, err
 	}
@@ -119,25 +117,25 @@ func startMariaDB(args ...string) (*MariaDB, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := prepare(f.kind, f.binary, nil, f.make)
+	dir, err := prepare(f.kind, f.binary, nil, f.make)
 	if err != nil {
 		return nil, err
 	}
-	// By TCP the superuser comes from 127.0.0.1, not from localhost.
-	init := filepath.Join(folder, "init.sql")
+	// Over TCP the superuser connects from 127.0.0.1, not from localhost.
+	init := filepath.Join(dir, "init.sql")
 	err = os.WriteFile(init, []byte("CREATE USER IF NOT EXISTS root@'127.0.0.1';\n"+
 		"GRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION;\n"), 0o600)
 	if err != nil {
 		return nil, err
 	}
 	server := &Server{
-		kind: f.kind, binary: f.binary, folder: folder, probe: probeMariaDB, ending: syscall.SIGTERM,
+		kind: f.kind, binary: f.binary, dir: dir, probe: probeMariaDB, stopSignal: syscall.SIGTERM,
 		args: func(port int) []string {
 			fixed := append([]string{
-				"--no-defaults", "--datadir=" + filepath.Join(folder, "data"), "--init-file=" + init,
+				"--no-defaults", "--datadir=" + filepath.Join(dir, "data"), "--init-file=" + init,
 				"--port=" + strconv.Itoa(port), "--bind-address=127.0.0.1", "--skip-name-resolve",
-				"--socket=socket", "--pid-file=pid", // in the data folder; paths of sockets may not be long
-				"--tmpdir=" + folder, // a server that starts removes what others have in theirs
+				"--socket=socket", "--pid-file=pid", // relative, because socket paths are limited in length
+				"--tmpdir=" + dir, // private, because a starting server cleans its tmpdir
 				"--innodb-flush-method=nosync", "--innodb-flush-log-at-trx-commit=2",
 				"--innodb-buffer-pool-size=32M", "--skip-log-bin",
 			}, asRoot()...)

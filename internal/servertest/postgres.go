@@ -22,8 +22,8 @@ type Postgres struct {
 
 var sharedPostgres shared[*Postgres]
 
-// StartPostgres starts a PostgreSQL server for this test with the given further
-// command line arguments, of which the later ones win: "-c", "max_connections=9".
+// StartPostgres starts a server for this test. args override the default flags, for example "-c",
+// "max_connections=9".
 func StartPostgres(tb TB, args ...string) *Postgres {
 	tb.Helper()
 	server, err := startPostgres(args...)
@@ -39,11 +39,11 @@ func SharedPostgres(tb TB) *Postgres {
 // URL is postgres://postgres@127.0.0.1:PORT/postgres?sslmode=disable.
 func (p *Postgres) URL() string { return p.url("postgres") }
 
-// DSN is the same as URL; pgx and lib/pq take it.
+// DSN returns the URL, which pgx and lib/pq accept.
 func (p *Postgres) DSN() string { return p.URL() }
 
 // NewDatabase creates a database for the test. On the shared server it is
-// dropped when the test ends, even while somebody is connected to it.
+// dropped when the test ends, even if connections remain.
 func (p *Postgres) NewDatabase(tb TB) *Database {
 	tb.Helper()
 	name := newName()
@@ -77,7 +77,7 @@ func startPostgres(args ...string) (*Postgres, error) {
 		return nil, err
 	}
 	initdb := filepath.Join(filepath.Dir(postgres), "initdb")
-	// PATH may have another version's psql, or a wrapper that takes its time.
+	// PATH may have another version's psql, or a slow wrapper.
 	psql := filepath.Join(filepath.Dir(postgres), "psql")
 	if _, err := os.Stat(psql); err != nil {
 		if psql, err = find("psql", "postgresql-client"); err != nil {
@@ -88,7 +88,7 @@ func startPostgres(args ...string) (*Postgres, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := prepare("postgres", postgres, user, func(data string) (string, []string) {
+	dir, err := prepare("postgres", postgres, user, func(data string) (string, []string) {
 		return initdb, []string{
 			"--pgdata=" + data, "--auth=trust", "--username=postgres", "--no-sync", "--encoding=UTF8", "--locale=C",
 			"--wal-segsize=1", // MB, less to copy
@@ -97,20 +97,20 @@ func startPostgres(args ...string) (*Postgres, error) {
 	if err != nil {
 		return nil, err
 	}
-	return launchPostgres(postgres, psql, folder, user, args)
+	return launchPostgres(postgres, psql, dir, user, args)
 }
 
-// launchPostgres starts a server on the data in its folder.
-func launchPostgres(binary, psql, folder string, user *account, args []string) (*Postgres, error) {
+// launchPostgres starts a server on the data in its directory.
+func launchPostgres(binary, psql, dir string, user *account, args []string) (*Postgres, error) {
 	server := &Server{
-		kind: "postgres", binary: binary, folder: folder, user: user, probe: probePostgres,
-		ending: syscall.SIGINT, // without waiting for clients
+		kind: "postgres", binary: binary, dir: dir, user: user, probe: probePostgres,
+		stopSignal: syscall.SIGINT, // without waiting for clients
 		args: func(port int) []string {
 			return append([]string{
-				"-D", filepath.Join(folder, "data"), "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1",
-				"-c", "unix_socket_directories=", // paths of sockets may not be long
+				"-D", filepath.Join(dir, "data"), "-p", strconv.Itoa(port), "-c", "listen_addresses=127.0.0.1",
+				"-c", "unix_socket_directories=", // socket paths are limited in length
 				"-c", "fsync=off", "-c", "full_page_writes=off", "-c", "shared_buffers=32MB",
-				"-c", "dynamic_shared_memory_type=mmap", // in the data folder, gone with it
+				"-c", "dynamic_shared_memory_type=mmap", // removed with the data directory
 			}, args...)
 		},
 	}
@@ -132,7 +132,7 @@ func probePostgres(conn net.Conn) error {
 	for reader := bufio.NewReader(conn); ; {
 		var head struct {
 			Kind   byte
-			Length uint32 // with itself
+			Length uint32 // includes this field
 		}
 		if err := binary.Read(reader, binary.BigEndian, &head); err != nil {
 			return err
@@ -143,10 +143,10 @@ func probePostgres(conn net.Conn) error {
 		}
 		switch head.Kind {
 		case 'Z': // ready for a query
-			_, err := conn.Write([]byte{'X', 0, 0, 0, 4}) // good-bye
+			_, err := conn.Write([]byte{'X', 0, 0, 0, 4}) // Terminate
 			return err
 		case 'E':
-			return fmt.Errorf("login was answered by %q", body)
+			return fmt.Errorf("login returned %q", body)
 		}
 	}
 }

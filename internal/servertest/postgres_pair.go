@@ -8,8 +8,7 @@ import (
 // PostgresPair is a primary and a standby that streams from it asynchronously.
 type PostgresPair struct{ Primary, Standby *Postgres }
 
-// StartPostgresPair starts both for this test. The databases of the primary that are
-// there when the standby is made are on both; name is one.
+// StartPostgresPair starts both servers for this test and creates the database name on them.
 func StartPostgresPair(tb TB) (pair PostgresPair, name string) {
 	tb.Helper()
 	primary := StartPostgres(tb)
@@ -19,34 +18,33 @@ func StartPostgresPair(tb TB) (pair PostgresPair, name string) {
 }
 
 func (p *Postgres) standby() (*Postgres, error) {
-	folder, err := newFolder("postgres")
+	dir, err := newDir("postgres")
 	if err != nil {
 		return nil, err
 	}
-	if err := giveTo(p.user, folder); err != nil {
+	if err := chown(p.user, dir); err != nil {
 		return nil, err
 	}
 	backup := filepath.Join(filepath.Dir(p.binary), "pg_basebackup")
 	source := "host=127.0.0.1 user=postgres port=" + strconv.Itoa(p.port)
-	data := filepath.Join(folder, "data")
-	if _, err := runTool(p.user, folder, backup, "-D", data, "-d", source, "-R", "-c", "fast", "-X", "stream", "-N"); err != nil {
+	data := filepath.Join(dir, "data")
+	if _, err := runTool(p.user, dir, backup, "-D", data, "-d", source, "-R", "-c", "fast", "-X", "stream", "-N"); err != nil {
 		return nil, err
 	}
-	return launchPostgres(p.binary, p.psql, folder, p.user, nil)
+	return launchPostgres(p.binary, p.psql, dir, p.user, nil)
 }
 
-// DSN is one of a database on whichever of the two takes writes; pgx and lib/pq take
-// it.
+// DSN returns a data source name that connects to whichever server accepts writes.
 func (p PostgresPair) DSN(database string) string {
 	return "postgres://postgres@" + p.Primary.Addr() + "," + p.Standby.Addr() + "/" + database + "?sslmode=disable&target_session_attrs=read-write"
 }
 
-// LoseWrites cuts the standby off, lets write commit on the primary, kills that, and
-// promotes the standby, which knows nothing of what was written.
+// LoseWrites disconnects the standby, calls write, kills the primary and promotes the standby.
+// Everything that write committed is lost.
 func (p PostgresPair) LoseWrites(tb TB, write func()) {
 	tb.Helper()
 	written := p.Primary.sql(tb, "SELECT pg_current_wal_lsn()")
-	Eventually(tb, failoverWithin, func() bool { // what was written before must be there
+	Eventually(tb, failoverTimeout, func() bool { // what was written before must be there
 		return p.Standby.sql(tb, "SELECT pg_last_wal_replay_lsn() >= '"+written+"'") == "t"
 	}, "standby that has all the data")
 	p.Standby.Pause(tb)

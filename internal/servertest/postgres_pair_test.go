@@ -2,7 +2,7 @@ package servertest
 
 import "testing"
 
-func TestAStandbyLosesWrites(t *testing.T) {
+func TestStandbyLosesWrites(t *testing.T) {
 	t.Parallel()
 	pair, name := StartPostgresPair(t)
 	on := func(p *Postgres, statement string) string {
@@ -14,7 +14,7 @@ func TestAStandbyLosesWrites(t *testing.T) {
 		return out
 	}
 	on(pair.Primary, "CREATE TABLE t AS SELECT 1 AS n")
-	Eventually(t, readyWithin, func() bool {
+	Eventually(t, startTimeout, func() bool {
 		return on(pair.Standby, "SELECT count(*) FROM pg_class WHERE relname = 't'") == "1"
 	}, "the table on the standby")
 	pair.LoseWrites(t, func() { on(pair.Primary, "UPDATE t SET n = 2") })

@@ -18,16 +18,14 @@ type Redis struct{ *Server }
 
 var sharedRedis shared[*Redis]
 
-// StartRedis starts a redis-server for this test with the given further
-// command line arguments, of which the later ones win: "--appendonly", "no".
+// StartRedis starts a server for this test. args override the default flags.
 func StartRedis(tb TB, args ...string) *Redis {
 	tb.Helper()
 	server, err := startRedis(args...)
 	return own(tb, server, err)
 }
 
-// SharedRedis returns the redis-server that all tests of the binary share. Use
-// keys that contain something of the test's own, since nobody empties it.
+// SharedRedis returns the server shared by all tests of the binary. Use unique keys.
 func SharedRedis(tb TB) *Redis {
 	tb.Helper()
 	return sharedRedis.get(tb, func() (*Redis, error) { return startRedis() })
@@ -66,15 +64,15 @@ func startRedis(args ...string) (*Redis, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := newFolder("redis")
+	dir, err := newDir("redis")
 	if err != nil {
 		return nil, err
 	}
 	server := &Server{
-		kind: "redis-server", binary: binary, folder: folder, probe: probeRedis, ending: syscall.SIGTERM,
+		kind: "redis-server", binary: binary, dir: dir, probe: probeRedis, stopSignal: syscall.SIGTERM,
 		args: func(port int) []string {
 			return append([]string{
-				"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", folder,
+				"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir,
 				"--save", "", "--appendonly", "yes", "--appendfsync", "no",
 			}, args...)
 		},
@@ -85,9 +83,7 @@ func startRedis(args ...string) (*Redis, error) {
 	return &Redis{server}, nil
 }
 
-// probeRedis asks whether Redis answers. One that loads its data or wants a
-// password says so by an error reply, which begins with a minus; only the
-// former means that it is not ready.
+// probeRedis sends PING. NOAUTH counts as ready; other errors, such as LOADING, do not.
 func probeRedis(conn net.Conn) error {
 	if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
 		return err
@@ -100,6 +96,6 @@ func probeRedis(conn net.Conn) error {
 	case string(reply) == "+PONG\r\n", string(reply) == "-NOAUTH":
 		return nil
 	default:
-		return fmt.Errorf("PING was answered by %q", reply)
+		return fmt.Errorf("PING returned %q", reply)
 	}
 }

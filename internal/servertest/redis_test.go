@@ -14,13 +14,13 @@ import (
 )
 
 // redisCall sends an inline command and returns the first line of the answer.
-func redisCall(r *Redis, command string, within time.Duration) (string, error) {
-	conn, err := net.DialTimeout("tcp", r.Addr(), within)
+func redisCall(r *Redis, command string, timeout time.Duration) (string, error) {
+	conn, err := net.DialTimeout("tcp", r.Addr(), timeout)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(within)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return "", err
 	}
 	if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {
@@ -89,8 +89,8 @@ func TestRedisEndsWithItsTest(t *testing.T) {
 	if process.Alive(r.Pid()) {
 		t.Errorf("process %d is alive after its test", r.Pid())
 	}
-	if _, err := os.Stat(r.folder); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("folder of an ended server: %v", err)
+	if _, err := os.Stat(r.dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("directory of an ended server: %v", err)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Command sends one command on a connection of its own and returns the reply: a
+// Command sends one command on a new connection and returns the reply: a
 // string, an int64, a []any, or nil. An error reply fails the test.
 func (r *Redis) Command(tb TB, args ...string) any {
 	tb.Helper()

@@ -18,15 +18,15 @@ import (
 	"syscall"
 )
 
-// What an S3 client needs beside the address. The server takes any region.
+// Credentials for the S3 server, which accepts any region.
 const (
 	S3AccessKey = "piton"
 	S3SecretKey = "piton-secret"
 	S3Region    = "us-east-1"
 )
 
-// S3 is a running S3 server: versitygw over a folder, in which every bucket is a
-// folder and every object a file.
+// S3 is a running S3 server: versitygw over a directory, in which every bucket is a
+// directory and every object a file.
 type S3 struct {
 	*Server
 	buckets atomic.Int64
@@ -58,23 +58,23 @@ func (s *S3) NewBucket(tb TB) string {
 	return name
 }
 
-func (s *S3) root() string { return filepath.Join(s.folder, "buckets") }
+func (s *S3) root() string { return filepath.Join(s.dir, "buckets") }
 
 func startS3() (*S3, error) {
 	binary, err := findVersitygw()
 	if err != nil {
 		return nil, err
 	}
-	folder, err := newFolder("s3")
+	dir, err := newDir("s3")
 	if err != nil {
 		return nil, err
 	}
 	s := &S3{Server: &Server{
-		kind: "s3", binary: binary, folder: folder, ending: syscall.SIGTERM, probe: probeS3,
+		kind: "s3", binary: binary, dir: dir, stopSignal: syscall.SIGTERM, probe: probeS3,
 		args: func(port int) []string {
 			return []string{
 				"--port", "127.0.0.1:" + strconv.Itoa(port), "--access", S3AccessKey, "--secret", S3SecretKey,
-				"--region", S3Region, "--keep-alive", "--quiet", "posix", filepath.Join(folder, "buckets"),
+				"--region", S3Region, "--keep-alive", "--quiet", "posix", filepath.Join(dir, "buckets"),
 			}
 		},
 	}}
@@ -84,7 +84,7 @@ func startS3() (*S3, error) {
 	return s, s.start(freePort)
 }
 
-// probeS3 asks for the buckets without a signature; a server that is up refuses.
+// probeS3 sends an unsigned request, which a running server rejects.
 func probeS3(conn net.Conn) error {
 	if _, err := fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"); err != nil {
 		return err
@@ -95,12 +95,12 @@ func probeS3(conn net.Conn) error {
 	}
 	defer reply.Body.Close()
 	if reply.StatusCode != http.StatusForbidden {
-		return fmt.Errorf("a request without a signature was answered by %s", reply.Status)
+		return fmt.Errorf("a request without a signature returned %s", reply.Status)
 	}
 	return nil
 }
 
-// The release of versitygw, and the sums of all that it is built from.
+// The pinned version of versitygw and its checksums.
 var (
 	//go:embed versitygw.mod
 	versitygwMod []byte
@@ -108,10 +108,10 @@ var (
 	versitygwSum []byte
 )
 
-// findVersitygw builds the server where no package has it: once per release and Go
-// version, into the user's cache. That takes some minutes of one processor.
+// findVersitygw returns the server from PATH or else builds it into the user's cache.
+// The build takes a few minutes, once per version of versitygw and of Go.
 func findVersitygw() (string, error) {
-	if path, err := find("versitygw", ""); err == nil || errors.Is(err, errSystem) {
+	if path, err := find("versitygw", ""); err == nil || errors.Is(err, errUnsupported) {
 		return path, err
 	}
 	cache, err := os.UserCacheDir()
@@ -139,14 +139,14 @@ func findVersitygw() (string, error) {
 }
 
 func buildVersitygw(binary string) (err error) {
-	folder, err := os.MkdirTemp("", "piton-versitygw-")
+	dir, err := os.MkdirTemp("", "piton-versitygw-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	err = errors.Join(
-		os.WriteFile(filepath.Join(folder, "go.mod"), versitygwMod, 0o600),
-		os.WriteFile(filepath.Join(folder, "go.sum"), versitygwSum, 0o600),
+		os.WriteFile(filepath.Join(dir, "go.mod"), versitygwMod, 0o600),
+		os.WriteFile(filepath.Join(dir, "go.sum"), versitygwSum, 0o600),
 	)
 	if err != nil {
 		return err
@@ -154,16 +154,16 @@ func buildVersitygw(binary string) (err error) {
 	fmt.Fprintln(os.Stderr, "servertest: building the S3 server versitygw, which takes some minutes, once")
 	const made = "versitygw"
 	build := exec.Command("go", "build", "-mod=readonly", "-ldflags=-s -w", "-o", made, "github.com/versity/versitygw/cmd/versitygw")
-	build.Dir = folder
+	build.Dir = dir
 	build.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=")
 	if output, err := build.CombinedOutput(); err != nil {
 		return &missingError{fmt.Sprintf("versitygw, which %q could not build (%v: %s),", build, err, output), "none"}
 	}
-	return place(filepath.Join(folder, made), binary)
+	return installAtomically(filepath.Join(dir, made), binary)
 }
 
-// place copies a program to where others see all of it or nothing.
-func place(from, to string) error {
+// installAtomically copies a program so that other processes never see a partial file.
+func installAtomically(from, to string) error {
 	content, err := os.ReadFile(from)
 	if err != nil {
 		return err

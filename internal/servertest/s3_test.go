@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestS3(t *testing.T) {
+func TestLongS3(t *testing.T) {
 	s := StartS3(t)
 	one, two := s.NewBucket(t), s.NewBucket(t)
 	if one == two {

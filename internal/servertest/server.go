@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -20,80 +19,76 @@ import (
 )
 
 const (
-	readyWithin = 20 * time.Second // generous: shared machines stall
-	endWithin   = 10 * time.Second
-	portTries   = 5
-	logLines    = 20
+	startTimeout = time.Minute // generous: shared machines stall
+	exitTimeout  = time.Minute
+	portTries    = 5
+	logLines     = 20
 
-	// Ports between those of well-known services and those that the kernel gives
-	// to outgoing connections.
+	// Above well-known services and below the ephemeral range, so that an outgoing connection
+	// cannot take the port of a server that is about to restart.
 	lowestPort  = 15_000
 	highestPort = 32_000
 )
 
-// Server is what all kinds of servers have in common. Its methods fail the
-// test when the operating system does not do as told.
+// Server is a server process of any kind. Its methods fail the test on an error.
 type Server struct {
-	kind   string
-	binary string
-	port   int
-	folder string // of data and log
-	args   func(port int) []string
-	env    []string // beyond environment()
-	user   *account // nil: the test's own
-	probe  func(net.Conn) error
-	ending syscall.Signal // ends in good order
-	shared bool
+	kind       string
+	binary     string
+	port       int
+	dir        string // holds the data and the log
+	args       func(port int) []string
+	env        []string // in addition to environment()
+	user       *account // nil for the current user
+	probe      func(net.Conn) error
+	stopSignal syscall.Signal // requests a graceful shutdown
+	shared     bool
 
-	pid     int
-	ended   chan struct{} // closed when the process has ended
-	started time.Duration
+	pid         int
+	exited      chan struct{} // closed when the process has exited
+	startupTime time.Duration
 }
 
-// Addr is the server's host:port; it stays the same over Restart.
+// Addr returns the server's host:port, which Restart preserves.
 func (s *Server) Addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
 
-// Pid is the process id of the server, which is another one after Restart.
+// Pid returns the current process ID.
 func (s *Server) Pid() int { return s.pid }
 
-// Ready is how long the last start took until the server answered.
-func (s *Server) Ready() time.Duration { return s.started }
+// Ready returns how long the last start took.
+func (s *Server) Ready() time.Duration { return s.startupTime }
 
-// Pause stops the server's process and all its children and returns when they
-// stand still. Connections to a paused server succeed and get no answer.
+// Pause stops the server and its children with SIGSTOP. Connections to a paused server
+// succeed but get no response.
 func (s *Server) Pause(tb TB) {
 	tb.Helper()
 	s.must(tb, process.PauseTree(s.pid))
 }
 
-// Resume lets the server run on after Pause.
+// Resume undoes Pause.
 func (s *Server) Resume(tb TB) {
 	tb.Helper()
 	s.must(tb, process.ResumeTree(s.pid))
 }
 
-// Kill ends the server and its children by SIGKILL, paused or not, and returns
-// when they are gone. Killing a server that has ended does nothing.
+// Kill sends SIGKILL to the server and its children, if they still run, and waits for them.
 func (s *Server) Kill(tb TB) {
 	tb.Helper()
 	s.must(tb, s.kill())
 }
 
-// Stop ends the server in good order, for which it must not be paused. Stopping a
-// server that has ended does nothing.
+// Stop shuts the server down gracefully, if it still runs. It must not be paused.
 func (s *Server) Stop(tb TB) {
 	tb.Helper()
-	s.must(tb, s.stop(s.ending))
+	s.must(tb, s.stop(s.stopSignal))
 }
 
-// Restart starts the server again with its port and its data, after Kill, Stop
-// or an end of its own; a running one is stopped first. It returns when the
-// server answers.
+// Restart stops the server if necessary, starts it with the same port and data, and waits
+// until it is ready.
 func (s *Server) Restart(tb TB) {
 	tb.Helper()
-	s.must(tb, s.stop(s.ending))
+	s.must(tb, s.stop(s.stopSignal))
 	s.must(tb, s.launch())
-	tb.Logf("%s on %s is ready again after %v", s.kind, s.Addr(), s.started.Round(time.Millisecond))
+	tb.Logf("%s on %s is ready again after %v", s.kind, s.Addr(), s.startupTime.Round(time.Millisecond))
 }
 
 func (s *Server) must(tb TB, err error) {
@@ -106,13 +101,13 @@ func (s *Server) must(tb TB, err error) {
 // share makes the server outlive its test.
 func (s *Server) share() { s.shared = true }
 
-// endWith ends the server with the test. Its last words help with a failed one.
-func (s *Server) endWith(tb TB) {
+// discardAfter discards the server when the test ends, and prints its log if the test failed.
+func (s *Server) discardAfter(tb TB) {
 	tb.Helper()
-	tb.Logf("%s on %s is ready after %v", s.kind, s.Addr(), s.started.Round(time.Millisecond))
+	tb.Logf("%s on %s is ready after %v", s.kind, s.Addr(), s.startupTime.Round(time.Millisecond))
 	tb.Cleanup(func() {
 		if tb.Failed() {
-			tb.Logf("%s on %s said last:\n%s", s.kind, s.Addr(), s.lastWords())
+			tb.Logf("log of %s on %s:\n%s", s.kind, s.Addr(), s.logTail())
 		}
 		if err := s.discard(); err != nil {
 			tb.Errorf("%s on %s: %v", s.kind, s.Addr(), err)
@@ -120,8 +115,7 @@ func (s *Server) endWith(tb TB) {
 	})
 }
 
-// start launches the server on a free port, on another one when somebody else
-// was faster.
+// start launches the server on a free port, and retries if another process takes that first.
 func (s *Server) start(free func() (int, error)) error {
 	for try := 1; ; try++ {
 		port, err := free()
@@ -139,54 +133,53 @@ func (s *Server) start(free func() (int, error)) error {
 	}
 }
 
-// portTaken tells whether a server did not start since somebody else was faster on its port.
+// portTaken reports whether a server failed to start because its port was in use.
 func portTaken(err error) bool {
 	return err != nil && strings.Contains(strings.ToLower(err.Error()), "address already in use")
 }
 
-// launch starts the process and waits until it answers on its port.
+// launch starts the process and waits until it is ready.
 func (s *Server) launch() error {
 	log, err := os.OpenFile(s.logFile(), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer log.Close() // the server has its own
+	defer log.Close() // the child has its own descriptor
 	command := exec.Command(s.binary, s.args(s.port)...)
-	command.Dir = s.folder
+	command.Dir = s.dir
 	command.Stdout, command.Stderr = log, log
 	command.SysProcAttr = attributes(s.user)
 	command.Env = append(environment(), s.env...)
 	began := time.Now()
-	if err := startFromLastingThread(command); err != nil {
+	if err := startFromPinnedThread(command); err != nil {
 		return fmt.Errorf("%s: %w", s.kind, err)
 	}
-	ended := make(chan struct{})
-	s.pid, s.ended = command.Process.Pid, ended
+	exited := make(chan struct{})
+	s.pid, s.exited = command.Process.Pid, exited
 	go func() {
-		_ = command.Wait() // how it ended is in its log
-		close(ended)
+		_ = command.Wait() // the log has the reason
+		close(exited)
 	}()
 
-	ready := poll(readyWithin, func() bool { return s.hasEnded() || s.answers() == nil })
-	if ready && !s.hasEnded() {
-		s.started = time.Since(began)
+	ready := poll(startTimeout, func() bool { return s.hasExited() || s.checkReady() == nil })
+	if ready && !s.hasExited() {
+		s.startupTime = time.Since(began)
 		return nil
 	}
 	state := "ended before it was ready"
-	if !s.hasEnded() {
-		state = fmt.Sprintf("does not answer after %v (%v)", readyWithin, s.answers())
+	if !s.hasExited() {
+		state = fmt.Sprintf("is not ready after %v (%v)", startTimeout, s.checkReady())
 	}
-	words := cmp.Or(s.lastWords(), "none; is there room in "+s.folder+"?")
+	tail := cmp.Or(s.logTail(), "none; is there room in "+s.dir+"?")
 	if err := s.kill(); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s (%s %s) %s; its last words:\n%s",
-		s.kind, s.binary, strings.Join(s.args(s.port), " "), state, words)
+	return fmt.Errorf("%s (%s %s) %s; end of its log:\n%s",
+		s.kind, s.binary, strings.Join(s.args(s.port), " "), state, tail)
 }
 
-// answers is nil when this very process, not somebody else on its port, speaks
-// its protocol.
-func (s *Server) answers() error {
+// checkReady returns nil if the server itself, not another process, responds on its port.
+func (s *Server) checkReady() error {
 	conn, err := net.DialTimeout("tcp", s.Addr(), time.Second)
 	if err != nil {
 		return err
@@ -195,41 +188,40 @@ func (s *Server) answers() error {
 	if err := conn.SetDeadline(time.Now().Add(time.Second)); err != nil {
 		return err
 	}
-	if err := listens(s.pid, s.port); err != nil {
+	if err := checkListener(s.pid, s.port); err != nil {
 		return err
 	}
 	return s.probe(conn)
 }
 
-func (s *Server) hasEnded() bool {
+func (s *Server) hasExited() bool {
 	select {
-	case <-s.ended:
+	case <-s.exited:
 		return true
 	default:
 		return false
 	}
 }
 
-// kill ends the whole tree. The parent is stopped first, so that it starts no
-// more children meanwhile.
+// kill kills the process tree. It pauses the parent first so that it cannot fork meanwhile.
 func (s *Server) kill() error {
-	if s.hasEnded() {
+	if s.hasExited() {
 		return nil
 	}
 	pids := []int{s.pid}
-	if err := process.Pause(s.pid); err == nil { // else it has just ended
+	if err := process.Pause(s.pid); err == nil { // otherwise it has just exited
 		children, err := process.Descendants(s.pid)
 		if err != nil {
 			return err
 		}
 		pids = append(pids, children...)
 	}
-	return errors.Join(killAll(pids), s.awaitOwnEnd("SIGKILL"))
+	return errors.Join(killAll(pids), s.awaitReaped("SIGKILL"))
 }
 
-// stop ends the server by the signal, and all children with it.
+// stop sends signal and waits for the server and its children to exit.
 func (s *Server) stop(signal syscall.Signal) error {
-	if s.hasEnded() {
+	if s.hasExited() {
 		return nil
 	}
 	children, err := process.Descendants(s.pid)
@@ -239,36 +231,36 @@ func (s *Server) stop(signal syscall.Signal) error {
 	if err := sendSignal(s.pid, signal); err != nil && process.Alive(s.pid) {
 		return fmt.Errorf("process %d: %v: %w", s.pid, signal, err)
 	}
-	if err := s.awaitOwnEnd(signal.String()); err != nil {
+	if err := s.awaitReaped(signal.String()); err != nil {
 		return err
 	}
-	return awaitEnd(children)
+	return awaitExit(children)
 }
 
-// awaitOwnEnd waits until hasEnded, which comes a little after the process's end.
-func (s *Server) awaitOwnEnd(cause string) error {
-	if !poll(endWithin, s.hasEnded) {
-		return fmt.Errorf("process %d did not end within %v of %s; its last words:\n%s", s.pid, endWithin, cause, s.lastWords())
+// awaitReaped waits until the process has been reaped.
+func (s *Server) awaitReaped(cause string) error {
+	if !poll(exitTimeout, s.hasExited) {
+		return fmt.Errorf("process %d did not end within %v of %s; end of its log:\n%s", s.pid, exitTimeout, cause, s.logTail())
 	}
 	return nil
 }
 
-// discard ends the server for good and removes its folder.
+// discard kills the server and removes its directory.
 func (s *Server) discard() error {
 	if err := s.kill(); err != nil {
 		return err
 	}
-	// Children whose parent has ended by itself are nobody's descendants.
-	if err := killAll(processesIn(s.folder)); err != nil {
+	// kill misses the orphans of a server that had already exited.
+	if err := killAll(processesIn(s.dir)); err != nil {
 		return err
 	}
-	return removeFolder(s.folder)
+	return removeDir(s.dir)
 }
 
-func (s *Server) logFile() string { return filepath.Join(s.folder, "log") }
+func (s *Server) logFile() string { return filepath.Join(s.dir, "log") }
 
-// lastWords is the end of the server's log.
-func (s *Server) lastWords() string {
+// logTail returns the last lines of the server's log.
+func (s *Server) logTail() string {
 	text, err := os.ReadFile(s.logFile())
 	if err != nil {
 		return err.Error()
@@ -277,34 +269,31 @@ func (s *Server) lastWords() string {
 	return string(bytes.Join(lines[max(0, len(lines)-logLines):], []byte("\n")))
 }
 
-// killAll kills the processes and waits for their end.
+// killAll kills the processes and waits for them to exit.
 func killAll(pids []int) error {
 	for _, pid := range pids {
 		if err := sendSignal(pid, syscall.SIGKILL); err != nil && process.Alive(pid) {
 			return fmt.Errorf("process %d: %v: %w", pid, syscall.SIGKILL, err)
 		}
 	}
-	return awaitEnd(pids)
+	return awaitExit(pids)
 }
 
-func awaitEnd(pids []int) error {
+func awaitExit(pids []int) error {
 	for _, pid := range pids {
-		if !poll(endWithin, func() bool { return !process.Alive(pid) }) {
-			return fmt.Errorf("process %d has not ended after %v", pid, endWithin)
+		if !poll(exitTimeout, func() bool { return !process.Alive(pid) }) {
+			return fmt.Errorf("process %d has not ended after %v", pid, exitTimeout)
 		}
 	}
 	return nil
 }
 
-// handedOut has the ports that freePort has returned: who got one may not listen yet.
-var handedOut sync.Map
-
-// freePort returns a port on which nobody listens at the moment, another one each time.
+// freePort reserves a port that nothing listens on.
 func freePort() (int, error) {
 	var err error
 	for range 100 {
 		port := lowestPort + rand.IntN(highestPort-lowestPort)
-		if _, taken := handedOut.LoadOrStore(port, true); taken {
+		if !reservePort(port) {
 			continue
 		}
 		var listener net.Listener
@@ -315,7 +304,7 @@ func freePort() (int, error) {
 	return 0, fmt.Errorf("no free port from %d to %d: %w", lowestPort, highestPort, err)
 }
 
-// FreePort is a port of 127.0.0.1 for a server that a test starts by itself.
+// FreePort returns a loopback port for a server that the test starts itself.
 func FreePort(tb TB) int {
 	tb.Helper()
 	port, err := freePort()
@@ -323,8 +312,7 @@ func FreePort(tb TB) int {
 	return port
 }
 
-// environment is what servers and their tools see: nothing that could change
-// what they do, such as PGPORT or LD_PRELOAD.
+// environment returns a minimal environment, so that variables such as PGPORT have no effect.
 func environment() []string {
 	return []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "TZ=UTC"}
 }

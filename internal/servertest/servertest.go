@@ -11,41 +11,16 @@
 //		...
 //	}
 //
-// A server of the Shared functions is started when the first test asks for it
-// and runs until [Main] ends; pause, kill or restart only servers of your own.
-// A server of the Start functions ends with its test.
+// A Shared server starts on first use and runs until [Main] returns; do not pause or kill it.
+// A server from a Start function belongs to its test.
 //
-// # Addresses
+// Servers listen on 127.0.0.1 without passwords. Their data is in a temporary directory and
+// survives Kill and Restart, but fsync is off. The kernel kills them if the test process dies,
+// and the next run removes what is left.
 //
-// Servers listen on a free port of 127.0.0.1 that lies outside the system's
-// range for outgoing connections, so that it is still free when a killed server
-// is restarted. Addr is host:port, URL what piton's command line takes, DSN what
-// the Go drivers take. There are no passwords.
-//
-// # Data
-//
-// Data are in temporary folders: in TMPDIR when that is set and open to the
-// servers' users, else in /dev/shm or /tmp. They survive Kill and Restart (Redis:
-// --appendonly yes; give "--appendonly", "no" for one that forgets), but nothing
-// is flushed to the disk: fsync is off. New PostgreSQL and MariaDB data folders
-// are copied from a template that is made once per machine, user and server
-// version; making it takes a second or two.
-//
-// # Endings
-//
-// No server outlives the test process, not even one that was killed: the kernel
-// kills the server then. What such a run has left behind, folders and stopped
-// child processes, the next run removes.
-//
-// # Missing servers
-//
-// A missing server program skips the test with the program's and its Debian
-// package's name; with CI=true in the environment it fails the test. Programs
-// are looked for in PATH, /usr/sbin and /usr/lib/postgresql/*/bin; Consul also where
-// consul.sh puts it, since Debian 12 has no package of it. PITON_MYSQLD in the environment
-// names a mysqld of MySQL, 8.0.30 or newer, that is started wherever tests want MariaDB: so
-// its users can see what holds there. Servers are started on
-// Linux only. As root, PostgreSQL runs as user postgres or nobody.
+// A missing program skips the test, or fails it if CI=true; install.sh installs them all.
+// Set PITON_MYSQLD to the mysqld of MySQL 8.0.30 or later to use it in place of MariaDB.
+// Servers can be started on Linux only.
 package servertest
 
 import (
@@ -56,8 +31,8 @@ import (
 	"time"
 )
 
-// TB is what this package needs of a *testing.T. It is no testing.TB, so that a program
-// which is no test can start servers, too, and has no package testing in it.
+// TB is the part of testing.TB that this package uses. The lab implements it to start servers
+// outside of tests.
 type TB interface {
 	Helper()
 	Cleanup(end func())
@@ -70,7 +45,7 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// Main runs the tests, stops the shared servers, removes the run's folder and
+// Main runs the tests, stops the shared servers, removes the run's directory and
 // returns the exit code. Call it from TestMain.
 func Main(m interface{ Run() int }) int {
 	code := m.Run()
@@ -87,30 +62,29 @@ func Main(m interface{ Run() int }) int {
 	return code
 }
 
-// Eventually polls until the condition holds, and fails the test with what when
-// that takes longer than within. It asks at least once, and once more at the
-// end. Call it from the test's own goroutine.
-func Eventually(tb TB, within time.Duration, condition func() bool, what ...any) {
+// Eventually polls condition and fails the test with the message what if it is still false after
+// the timeout. Call it from the test's goroutine.
+func Eventually(tb TB, timeout time.Duration, condition func() bool, what ...any) {
 	tb.Helper()
-	if !poll(within, condition) {
-		tb.Fatalf("not within %v: %s", within, fmt.Sprint(what...))
+	if !poll(timeout, condition) {
+		tb.Fatalf("not within %v: %s", timeout, fmt.Sprint(what...))
 	}
 }
 
-// poll asks until the answer is yes or the time is over.
-func poll(within time.Duration, condition func() bool) bool {
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.Now().Add(within)
+// poll reports whether condition became true in time. It checks once more after the deadline, in
+// case this process was stalled.
+func poll(timeout time.Duration, condition func() bool) bool {
+	start := time.Now()
 	for {
-		last := !time.Now().Before(deadline)
+		last := time.Since(start) >= timeout
 		if condition() {
 			return true
 		}
 		if last {
 			return false
 		}
-		<-tick.C
+		// Back off, so that long waits leave the CPU to what they wait for.
+		time.Sleep(min(2*time.Millisecond+time.Since(start)/100, 20*time.Millisecond))
 	}
 }
 
@@ -121,8 +95,7 @@ func (e *missingError) Error() string {
 	return fmt.Sprintf("%s is not installed (Debian package %s)", e.program, e.debian)
 }
 
-// Program returns the path of a program that a test runs by itself; without it the
-// test ends as without a server.
+// Program returns the path of a program. A missing program is treated like a missing server.
 func Program(tb TB, program, debian string) string {
 	tb.Helper()
 	path, err := find(program, debian)
@@ -130,24 +103,23 @@ func Program(tb TB, program, debian string) string {
 	return path
 }
 
-// check ends the test on an error: by a skip when a program is missing, except
-// in CI.
+// check fails the test on an error. Outside CI, a missing program skips it instead.
 func check(tb TB, err error) {
 	tb.Helper()
 	var missing *missingError
 	switch {
 	case err == nil:
-	case errors.As(err, &missing) && os.Getenv("CI") != "true", errors.Is(err, errSystem):
+	case errors.As(err, &missing) && os.Getenv("CI") != "true", errors.Is(err, errUnsupported):
 		tb.Skip(err)
 	default:
 		tb.Fatal(err)
 	}
 }
 
-// ownable is a kind of server.
+// ownable is a server whose lifetime can be tied to a test.
 type ownable interface {
-	endWith(tb TB) // with this test
-	share()        // with all tests
+	discardAfter(tb TB)
+	share()
 	discard() error
 }
 
@@ -158,7 +130,7 @@ type shared[S ownable] struct {
 	running bool
 }
 
-// get returns the server and starts it when it is not there yet.
+// get returns the server, starting it on first use.
 func (s *shared[S]) get(tb TB, start func() (S, error)) S {
 	tb.Helper()
 	s.mu.Lock()
@@ -182,10 +154,10 @@ func (s *shared[S]) end() error {
 	return s.server.discard()
 }
 
-// own hands a server to one test.
+// own ties the server's lifetime to the test.
 func own[S ownable](tb TB, server S, err error) S {
 	tb.Helper()
 	check(tb, err)
-	server.endWith(tb)
+	server.discardAfter(tb)
 	return server
 }

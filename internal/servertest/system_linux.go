@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -16,14 +17,14 @@ import (
 	"syscall"
 )
 
-// errSystem is no error here.
-var errSystem = errors.New("servers are started on Linux only")
+// errUnsupported is never returned on Linux.
+var errUnsupported = errors.New("servers are started on Linux only")
 
 // account is the user that a server runs as.
 type account struct{ uid, gid uint32 }
 
-// attributes make the kernel kill the process when the thread that started it
-// ends. Its own process group keeps it away from signals of the terminal.
+// attributes makes the kernel kill the child when the thread that started it exits. A separate
+// process group shields the child from terminal signals.
 func attributes(user *account) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if user != nil {
@@ -32,11 +33,11 @@ func attributes(user *account) *syscall.SysProcAttr {
 	return attr
 }
 
-// launches are the starts that the lasting thread is asked for.
+// launches returns a channel whose functions run on a thread that never exits.
 var launches = sync.OnceValue(func() chan<- func() {
 	requests := make(chan func())
 	go func() {
-		runtime.LockOSThread() // for ever: the kernel watches this thread
+		runtime.LockOSThread()
 		for request := range requests {
 			request()
 		}
@@ -44,10 +45,9 @@ var launches = sync.OnceValue(func() chan<- func() {
 	return requests
 })
 
-// startFromLastingThread starts the command from a thread that lives as long as
-// this process. The kernel takes the end of the starting thread for the end of
-// the parent, and the runtime ends threads as it likes.
-func startFromLastingThread(command *exec.Cmd) error {
+// startFromPinnedThread starts command from a thread that never exits. The parent-death signal
+// fires when the starting thread exits, and the runtime may retire ordinary threads.
+func startFromPinnedThread(command *exec.Cmd) error {
 	result := make(chan error)
 	launches() <- func() { result <- command.Start() }
 	return <-result
@@ -58,12 +58,12 @@ func find(program, debian string) (string, error) {
 	if path, err := exec.LookPath(program); err == nil {
 		return filepath.Abs(path)
 	}
-	places, err := filepath.Glob("/usr/lib/postgresql/*/bin/" + program)
+	candidates, err := filepath.Glob("/usr/lib/postgresql/*/bin/" + program)
 	if err != nil {
 		return "", err
 	}
-	slices.Reverse(places) // the newest version first
-	for _, path := range append(places, "/usr/sbin/"+program) {
+	slices.Reverse(candidates) // the newest version first
+	for _, path := range append(candidates, "/usr/sbin/"+program) {
 		if found, err := exec.LookPath(path); err == nil {
 			return found, nil
 		}
@@ -71,7 +71,7 @@ func find(program, debian string) (string, error) {
 	return "", &missingError{program, debian}
 }
 
-// lockFile waits for the lock on a file and returns how to release it.
+// lockFile blocks until it has locked the file.
 func lockFile(path string) (unlock func(), err error) {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -83,7 +83,7 @@ func lockFile(path string) (unlock func(), err error) {
 	return func() { _ = file.Close() }, nil
 }
 
-// tryLock locks a file until it is closed, or finds that it is not free.
+// tryLock locks a file without blocking. Closing the file releases the lock.
 func tryLock(path string) (file *os.File, free bool, err error) {
 	file, err = os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -100,28 +100,27 @@ func tryLock(path string) (file *os.File, free bool, err error) {
 	return nil, false, fmt.Errorf("locking %s: %w", path, err)
 }
 
-// owned is nil when the path is a folder of this user, not a trap of another.
-func owned(path string) error {
+// checkOwned returns nil if path is a real directory that belongs to the current user.
+func checkOwned(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return err
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || !info.IsDir() || int(stat.Uid) != os.Getuid() {
-		return fmt.Errorf("%s is not a folder of user %d; remove it", path, os.Getuid())
+		return fmt.Errorf("%s is not a directory of user %d; remove it", path, os.Getuid())
 	}
 	return nil
 }
 
-// processesIn returns the processes that have their working folder in this one,
-// as all servers have.
-func processesIn(folder string) []int {
+// processesIn returns the processes whose working directory is below dir.
+func processesIn(dir string) []int {
 	links, _ := filepath.Glob("/proc/[0-9]*/cwd") // the pattern is well-formed
 	var pids []int
 	for _, link := range links {
 		target, err := os.Readlink(link)
-		if err != nil || !strings.HasPrefix(target, folder+"/") {
-			continue // ended, or somebody else's
+		if err != nil || !strings.HasPrefix(target, dir+"/") {
+			continue // exited or unrelated
 		}
 		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(link))); err == nil {
 			pids = append(pids, pid)
@@ -130,8 +129,8 @@ func processesIn(folder string) []int {
 	return pids
 }
 
-// listens is nil when the process itself listens on the port of 127.0.0.1.
-func listens(pid, port int) error {
+// checkListener returns nil if the given process is the one listening on the loopback port.
+func checkListener(pid, port int) error {
 	file, err := os.Open("/proc/net/tcp")
 	if err != nil {
 		return err
@@ -150,13 +149,13 @@ func listens(pid, port int) error {
 				return nil
 			}
 		}
-		return fmt.Errorf("somebody else listens on port %d", port)
+		return fmt.Errorf("another process listens on port %d", port)
 	}
-	return fmt.Errorf("nobody listens on port %d", port)
+	return fmt.Errorf("nothing listens on port %d", port)
 }
 
-// unprivileged returns the user that a server runs as which refuses root: nil for
-// the test's own, when that is not root.
+// unprivileged returns the user for a server that refuses to run as root, or nil if the current
+// user will do.
 func unprivileged(preferred string) (*account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
@@ -173,35 +172,33 @@ func unprivileged(preferred string) (*account, error) {
 	return &account{uint32(uid), uint32(gid)}, errors.Join(uidErr, gidErr)
 }
 
-// giveTo makes the user the owner of a file or folder.
-func giveTo(user *account, path string) error {
+// chown makes the user the owner of a file or directory.
+func chown(user *account, path string) error {
 	if user == nil {
 		return nil
 	}
 	return os.Lchown(path, int(user.uid), int(user.gid))
 }
 
-// removeFolder removes the folder with all that is in it, and the piece of shared
-// memory by which PostgreSQL recognizes its data folder and which stays when it is
-// killed. The system has few of them.
-func removeFolder(folder string) error {
+// removeDir removes dir and the System V shared memory segments that killed PostgreSQL servers
+// in it have leaked.
+func removeDir(dir string) error {
 	for _, pattern := range []string{"data/postmaster.pid", "*/data/postmaster.pid"} {
-		files, err := filepath.Glob(filepath.Join(folder, pattern))
+		files, err := filepath.Glob(filepath.Join(dir, pattern))
 		if err != nil {
 			return err
 		}
 		for _, file := range files {
-			if err := removeMemory(file); err != nil {
+			if err := removeSegment(file); err != nil {
 				return err
 			}
 		}
 	}
-	return os.RemoveAll(folder)
+	return os.RemoveAll(dir)
 }
 
-// removeMemory removes the piece of shared memory that line 7 of the file names by
-// key and id, if it is there and nobody uses it.
-func removeMemory(file string) error {
+// removeSegment removes the unused segment whose key and ID are on line 7 of a postmaster.pid file.
+func removeSegment(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -211,11 +208,11 @@ func removeMemory(file string) error {
 		return nil // killed before it had any
 	}
 	wanted := strings.Fields(lines[6])
-	pieces, err := os.ReadFile("/proc/sysvipc/shm")
+	segments, err := os.ReadFile("/proc/sysvipc/shm")
 	if err != nil || len(wanted) != 2 {
 		return err
 	}
-	for line := range strings.Lines(string(pieces)) {
+	for line := range strings.Lines(string(segments)) {
 		fields := strings.Fields(line) // key, id, mode, size, creator, last, number of users, ...
 		if len(fields) > 6 && fields[0] == wanted[0] && fields[1] == wanted[1] && fields[6] == "0" {
 			_, err := runTool(nil, "/", "ipcrm", "-m", wanted[1])
@@ -225,11 +222,24 @@ func removeMemory(file string) error {
 	return nil
 }
 
+// reservations keeps the sockets of reservePort from being garbage collected.
+var reservations sync.Map
+
+// reservePort claims port among all test processes until this one exits, so that no other
+// test takes it while its server is down. The claim is an abstract Unix socket.
+func reservePort(port int) bool {
+	claim, err := net.Listen("unix", fmt.Sprint("@piton-port-", port))
+	if err == nil {
+		reservations.Store(port, claim)
+	}
+	return err == nil
+}
+
 func sendSignal(pid int, signal syscall.Signal) error { return syscall.Kill(pid, signal) }
 
-// roomy tells whether some servers find room in the folder.
-func roomy(folder string) bool {
+// hasSpace reports whether dir has enough free space for several servers.
+func hasSpace(dir string) bool {
 	const wanted = 1 << 30
 	var stat syscall.Statfs_t
-	return syscall.Statfs(folder, &stat) == nil && stat.Bavail*uint64(stat.Bsize) >= wanted
+	return syscall.Statfs(dir, &stat) == nil && stat.Bavail*uint64(stat.Bsize) >= wanted
 }

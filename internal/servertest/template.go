@@ -14,36 +14,35 @@ import (
 	"time"
 )
 
-const toolWithin = time.Minute // initdb on a stalled machine
+const toolTimeout = time.Minute // initdb on a stalled machine
 
-// prepare makes a new folder for a server with the data in its subfolder data,
-// both owned by the user. The tool that makes the data from nothing runs once per
-// machine and server version; everybody else copies.
-func prepare(name, binary string, user *account, tool func(data string) (path string, args []string)) (folder string, err error) {
-	folder, err = newFolder(name)
+// prepare creates a server directory owned by user, with initial data in the subdirectory "data".
+// The data is copied from a template, which tool creates once per machine and server version.
+func prepare(name, binary string, user *account, tool func(data string) (path string, args []string)) (dir string, err error) {
+	dir, err = newDir(name)
 	if err != nil {
 		return "", err
 	}
 	template, err := template(name, binary, user, tool)
 	if err == nil {
-		err = copyTree(template, filepath.Join(folder, "data"), user)
+		err = copyTree(template, filepath.Join(dir, "data"), user)
 	}
 	if err == nil {
-		err = giveTo(user, folder)
+		err = chown(user, dir)
 	}
 	if err != nil {
-		return "", errors.Join(fmt.Errorf("data folder for %s: %w", name, err), os.RemoveAll(folder))
+		return "", errors.Join(fmt.Errorf("data directory for %s: %w", name, err), os.RemoveAll(dir))
 	}
-	return folder, nil
+	return dir, nil
 }
 
-// template returns the folder to copy, and makes it when there is none yet.
+// template returns the template directory, creating it if necessary.
 func template(name, binary string, user *account, tool func(data string) (string, []string)) (string, error) {
 	version, err := runTool(nil, "/", binary, "--version")
 	if err != nil {
 		return "", err
 	}
-	path, args := tool("data") // with this name only for the key
+	path, args := tool("data") // a fixed name keeps the key stable
 	key := sha256.Sum256(fmt.Append(nil, version, path, args, user))
 	made := filepath.Join(run.base, fmt.Sprintf("template-%s-%x", name, key[:8]))
 	unlock, err := lockFile(made + ".lock")
@@ -54,23 +53,22 @@ func template(name, binary string, user *account, tool func(data string) (string
 	if _, err := os.Stat(made); err == nil {
 		return made, nil
 	}
-	// In the run's folder: when this process is killed, what the tool has started may work on,
-	// and the next run ends it.
-	making, err := os.MkdirTemp(run.folder, "template-")
+	// Build inside the run's directory, so that the next run cleans up if this one is killed.
+	staging, err := os.MkdirTemp(run.dir, "template-")
 	if err == nil {
-		err = giveTo(user, making)
+		err = chown(user, staging)
 	}
 	if err != nil {
 		return "", err
 	}
-	path, args = tool(making)
-	if _, err := runTool(user, making, path, args...); err != nil {
+	path, args = tool(staging)
+	if _, err := runTool(user, staging, path, args...); err != nil {
 		return "", err
 	}
-	return made, os.Rename(making, made)
+	return made, os.Rename(staging, made)
 }
 
-// copyTree copies folders and files, with their modes, for the user.
+// copyTree copies a directory, preserving modes, and makes user the owner.
 func copyTree(from, to string, user *account) error {
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -90,9 +88,9 @@ func copyTree(from, to string, user *account) error {
 		case info.Mode().IsRegular():
 			err = copyFile(path, target, info.Mode().Perm())
 		default:
-			return fmt.Errorf("%s is %v; want a file or a folder", path, info.Mode())
+			return fmt.Errorf("%s is %v; want a file or a directory", path, info.Mode())
 		}
-		return errors.Join(err, giveTo(user, target))
+		return errors.Join(err, chown(user, target))
 	})
 }
 
@@ -104,26 +102,26 @@ func copyFile(from, to string, mode fs.FileMode) error {
 	return os.WriteFile(to, text, mode)
 }
 
-// runTool runs a program to its end and returns its output.
-func runTool(user *account, folder, path string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), toolWithin)
+// runTool runs a program and returns its trimmed standard output.
+func runTool(user *account, dir, path string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), toolTimeout)
 	defer cancel()
 	command := exec.CommandContext(ctx, path, args...)
-	command.Dir = folder
+	command.Dir = dir
 	command.Env = environment()
 	command.SysProcAttr = attributes(user)
 	var output, problems bytes.Buffer
 	command.Stdout, command.Stderr = &output, &problems
-	err := startFromLastingThread(command)
+	err := startFromPinnedThread(command)
 	if err == nil {
 		err = command.Wait()
 	}
 	if err != nil {
-		said := bytes.TrimSpace(problems.Bytes())
-		if len(said) == 0 {
-			said = bytes.TrimSpace(output.Bytes())
+		message := bytes.TrimSpace(problems.Bytes())
+		if len(message) == 0 {
+			message = bytes.TrimSpace(output.Bytes())
 		}
-		return "", fmt.Errorf("%s %s: %w: %s", path, strings.Join(args, " "), errors.Join(err, ctx.Err()), said)
+		return "", fmt.Errorf("%s %s: %w: %s", path, strings.Join(args, " "), errors.Join(err, ctx.Err()), message)
 	}
 	return strings.TrimSpace(output.String()), nil
 }

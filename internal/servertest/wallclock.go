@@ -12,7 +12,7 @@ import (
 //go:embed testdata/wallclock.c
 var wallClockSource []byte
 
-// WallClock is the wall clock of one server, which a test sets.
+// WallClock controls the wall clock of one server.
 type WallClock struct{ file string }
 
 // WallClock restarts the server with a wall clock that the test can set. It works for
@@ -21,20 +21,20 @@ type WallClock struct{ file string }
 func (s *Server) WallClock(tb TB) WallClock {
 	tb.Helper()
 	gcc := Program(tb, "gcc", "gcc")
-	source, library := filepath.Join(s.folder, "wallclock.c"), filepath.Join(s.folder, "wallclock.so")
-	c := WallClock{filepath.Join(s.folder, "wallclock")}
+	source, library := filepath.Join(s.dir, "wallclock.c"), filepath.Join(s.dir, "wallclock.so")
+	c := WallClock{filepath.Join(s.dir, "wallclock")}
 	s.must(tb, os.WriteFile(source, wallClockSource, 0o600))
-	_, err := runTool(nil, s.folder, gcc, "-O2", "-shared", "-fPIC", "-o", library, source)
+	_, err := runTool(nil, s.dir, gcc, "-O2", "-shared", "-fPIC", "-o", library, source)
 	s.must(tb, err)
 	s.must(tb, os.WriteFile(c.file, make([]byte, 8), 0o600))
-	s.must(tb, errors.Join(giveTo(s.user, library), giveTo(s.user, c.file)))
+	s.must(tb, errors.Join(chown(s.user, library), chown(s.user, c.file)))
 	s.env = append(s.env, "LD_PRELOAD="+library, "WALL_CLOCK="+c.file)
 	s.Restart(tb)
 	return c
 }
 
-// Set sets the clock ahead of the machine's, or back. The file keeps its place, since the
-// server has it in its memory.
+// Set sets the clock's offset from real time, which may be negative. It overwrites the file
+// in place because the server has it mapped.
 func (c WallClock) Set(tb TB, ahead time.Duration) {
 	tb.Helper()
 	file, err := os.OpenFile(c.file, os.O_WRONLY, 0)

@@ -2,13 +2,13 @@ package servertest
 
 import "testing"
 
-func TestSentinelsReplaceAPrimaryAndLoseWrites(t *testing.T) {
+func TestLongSentinelFailoverLosesWrites(t *testing.T) {
 	t.Parallel()
 	s := StartRedisSentinel(t)
 	s.Primary.Command(t, "SET", "n", "kept")
 	s.LoseWrites(t, func() {
 		if reply := s.Primary.Command(t, "SET", "n", "acknowledged"); reply != "OK" {
-			t.Errorf("the write was answered by %v", reply)
+			t.Errorf("the write returned %v", reply)
 		}
 	})
 	if n := s.Replica.Command(t, "GET", "n"); n != "kept" {
@@ -17,7 +17,7 @@ func TestSentinelsReplaceAPrimaryAndLoseWrites(t *testing.T) {
 	s.Replica.Command(t, "SET", "n", "again")
 }
 
-func TestAClusterReplacesAPrimaryAndLosesWrites(t *testing.T) {
+func TestLongClusterFailoverLosesWrites(t *testing.T) {
 	t.Parallel()
 	c := StartRedisCluster(t)
 	i := c.PrimaryOf(t, "n")

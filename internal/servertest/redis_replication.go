@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-const failoverWithin = 30 * time.Second
+const failoverTimeout = 30 * time.Second
 
-// RedisPair is a primary with one replica, and nobody who watches them.
+// RedisPair is a primary and a replica without automatic failover.
 type RedisPair struct{ Primary, Replica *Redis }
 
 // StartRedisPair starts both for this test and returns when the replica has the
@@ -31,8 +31,7 @@ func (p *RedisPair) follow(tb TB) {
 	awaitReplica(tb, p.Replica)
 }
 
-// LoseWrites promotes the replica, which lacks what the primary acknowledges during
-// write, and makes what was the primary its replica.
+// LoseWrites calls write and then swaps the roles, losing everything that write stored.
 func (p *RedisPair) LoseWrites(tb TB, write func()) {
 	tb.Helper()
 	loseWrites(tb, p.Primary, p.Replica, write)
@@ -49,9 +48,8 @@ type RedisSentinel struct {
 	Sentinels        []*Redis
 }
 
-// StartRedisSentinel starts the five processes for this test and returns when the
-// replica has the primary's data and the Sentinels know one another. They replace a
-// primary that has been silent for half a second.
+// StartRedisSentinel starts the five processes and waits until they have discovered each other.
+// The Sentinels replace a primary that is unresponsive for half a second.
 func StartRedisSentinel(tb TB) *RedisSentinel {
 	tb.Helper()
 	s := &RedisSentinel{Name: "piton", Primary: StartRedis(tb, quickReplication...)}
@@ -64,7 +62,7 @@ func StartRedisSentinel(tb TB) *RedisSentinel {
 	for _, sentinel := range s.Sentinels {
 		sentinel.Command(tb, "SENTINEL", "DEBUG", "INFO-PERIOD", "100", "PUBLISH-PERIOD", "100")
 	}
-	Eventually(tb, failoverWithin, func() bool {
+	Eventually(tb, failoverTimeout, func() bool {
 		for _, sentinel := range s.Sentinels {
 			state := fields(sentinel.Command(tb, "SENTINEL", "MASTER", s.Name))
 			if state["num-slaves"] != "1" || state["num-other-sentinels"] != "2" {
@@ -79,12 +77,12 @@ func StartRedisSentinel(tb TB) *RedisSentinel {
 // Addrs are the addresses of the Sentinels.
 func (s *RedisSentinel) Addrs() []string { return addrs(s.Sentinels) }
 
-// LoseWrites makes the Sentinels replace the primary by a replica that lacks what
-// the primary acknowledges during write, and returns when all of them have.
+// LoseWrites calls write and then forces a failover that loses everything write stored.
+// It returns once all Sentinels report the new primary.
 func (s *RedisSentinel) LoseWrites(tb TB, write func()) {
 	tb.Helper()
 	loseWrites(tb, s.Primary, s.Replica, write)
-	Eventually(tb, failoverWithin, func() bool {
+	Eventually(tb, failoverTimeout, func() bool {
 		for _, sentinel := range s.Sentinels {
 			at, _ := sentinel.Command(tb, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.Name).([]any)
 			if len(at) != 2 || at[1] != strconv.Itoa(s.Replica.port) {
@@ -102,18 +100,18 @@ func startSentinel(name string, primary *Redis) (*Redis, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := newFolder("sentinel")
+	dir, err := newDir("sentinel")
 	if err != nil {
 		return nil, err
 	}
-	config := filepath.Join(folder, "sentinel.conf")
+	config := filepath.Join(dir, "sentinel.conf")
 	text := fmt.Sprintf("dir %s\nbind 127.0.0.1\nsentinel monitor %[2]s 127.0.0.1 %[3]d 2\nsentinel down-after-milliseconds %[2]s 500\nsentinel failover-timeout %[2]s 3000\n",
-		folder, name, primary.port)
+		dir, name, primary.port)
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
 	server := &Server{
-		kind: "sentinel", binary: binary, folder: folder, probe: probeRedis, ending: syscall.SIGTERM,
+		kind: "sentinel", binary: binary, dir: dir, probe: probeRedis, stopSignal: syscall.SIGTERM,
 		args: func(port int) []string { return []string{config, "--sentinel", "--port", strconv.Itoa(port)} },
 	}
 	if err := server.start(freePort); err != nil {
@@ -127,8 +125,8 @@ type RedisCluster struct {
 	Primaries, Replicas []*Redis // a replica has the index of its primary
 }
 
-// StartRedisCluster starts six processes for this test and returns when all of them
-// serve all slots. A primary that has been silent for a second is replaced.
+// StartRedisCluster starts six nodes and waits until all slots are served. A primary that is
+// unresponsive for a second is replaced.
 func StartRedisCluster(tb TB) *RedisCluster {
 	tb.Helper()
 	c := &RedisCluster{}
@@ -155,10 +153,10 @@ func StartRedisCluster(tb TB) *RedisCluster {
 	}
 	for i, replica := range c.Replicas {
 		id := c.Primaries[i].Command(tb, "CLUSTER", "MYID").(string)
-		Eventually(tb, failoverWithin, func() bool {
+		Eventually(tb, failoverTimeout, func() bool {
 			_, err := replica.command("CLUSTER", "REPLICATE", id)
-			return err == nil // its primary is not known yet
-		}, "acquaintance of a replica with its primary")
+			return err == nil // fails until gossip has introduced the primary
+		}, "the replica to discover its primary")
 	}
 	for _, replica := range c.Replicas {
 		awaitReplica(tb, replica)
@@ -167,32 +165,32 @@ func StartRedisCluster(tb TB) *RedisCluster {
 	return c
 }
 
-// Nodes are all nodes.
+// Nodes returns the primaries followed by the replicas.
 func (c *RedisCluster) Nodes() []*Redis { return slices.Concat(c.Primaries, c.Replicas) }
 
 // Addrs are the addresses of all nodes.
 func (c *RedisCluster) Addrs() []string { return addrs(c.Nodes()) }
 
-// PrimaryOf is the index of the primary that has the slot of key.
+// PrimaryOf returns the index of the primary that owns key.
 func (c *RedisCluster) PrimaryOf(tb TB, key string) int {
 	tb.Helper()
 	slot := c.Primaries[0].Command(tb, "CLUSTER", "KEYSLOT", key).(int64)
 	return int((slot*3 + 2) / 16384)
 }
 
-// LoseWrites makes the Cluster replace primary i by its replica, which lacks what the
-// primary acknowledges during write, and returns when all slots are served again.
+// LoseWrites calls write and then fails over primary i, losing everything write stored there.
+// It returns once all slots are served again.
 func (c *RedisCluster) LoseWrites(tb TB, i int, write func()) {
 	tb.Helper()
 	loseWrites(tb, c.Primaries[i], c.Replicas[i], write)
 	left := slices.DeleteFunc(c.Nodes(), func(r *Redis) bool { return r == c.Primaries[i] })
-	Eventually(tb, failoverWithin, func() bool { return c.Replicas[i].role(tb) == "master" }, "failover by the Cluster")
+	Eventually(tb, failoverTimeout, func() bool { return c.Replicas[i].role(tb) == "master" }, "failover by the Cluster")
 	c.awaitOK(tb, left)
 }
 
 func (c *RedisCluster) awaitOK(tb TB, nodes []*Redis) {
 	tb.Helper()
-	Eventually(tb, failoverWithin, func() bool {
+	Eventually(tb, failoverTimeout, func() bool {
 		for _, node := range nodes {
 			info, _ := node.Command(tb, "CLUSTER", "INFO").(string)
 			if !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(6)) {
@@ -203,7 +201,7 @@ func (c *RedisCluster) awaitOK(tb TB, nodes []*Redis) {
 	}, "Cluster that serves all slots")
 }
 
-// startClusterNode returns the node and the port on which it talks to the others.
+// startClusterNode returns a new node and its cluster bus port.
 func startClusterNode(tb TB) (node *Redis, bus int) {
 	tb.Helper()
 	var err error
@@ -215,11 +213,11 @@ func startClusterNode(tb TB) (node *Redis, bus int) {
 	return own(tb, node, err), bus
 }
 
-// loseWrites: the replica stands still and its connection is cut, or it would read
-// the writes from its socket later. It comes back when the primary is gone.
+// loseWrites runs write with the replica paused, then kills the primary. It also cuts the
+// replication link, or the replica would read the writes from its socket buffer later.
 func loseWrites(tb TB, primary, replica *Redis, write func()) {
 	tb.Helper()
-	Eventually(tb, failoverWithin, func() bool { // what was written before must be there
+	Eventually(tb, failoverTimeout, func() bool { // earlier writes must survive
 		return replica.offset(tb) == primary.offset(tb)
 	}, "replica that has all the data")
 	replica.Pause(tb)
@@ -231,7 +229,7 @@ func loseWrites(tb TB, primary, replica *Redis, write func()) {
 
 func awaitReplica(tb TB, replica *Redis) {
 	tb.Helper()
-	Eventually(tb, failoverWithin, func() bool {
+	Eventually(tb, failoverTimeout, func() bool {
 		role, _ := replica.Command(tb, "ROLE").([]any)
 		return len(role) == 5 && role[0] == "slave" && role[3] == "connected"
 	}, "connection of a replica to its primary")
@@ -248,7 +246,7 @@ func (r *Redis) role(tb TB) string {
 	return name
 }
 
-// offset is how far in the stream of replicated writes a node is.
+// offset returns the node's replication offset.
 func (r *Redis) offset(tb TB) string {
 	tb.Helper()
 	info, _ := r.Command(tb, "INFO", "replication").(string)
