@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// careless is the smallest store that lacks something. It keeps objects in memory and
+// faultyStore is the smallest store that lacks something. It keeps objects in memory and
 // looks at no signature.
-type careless struct {
+type faultyStore struct {
 	fault string
 	mu    sync.Mutex
 	kept  map[string]string
@@ -22,12 +22,12 @@ type careless struct {
 	puts  int
 }
 
-func (c *careless) begin() {
+func (c *faultyStore) begin() {
 	c.puts = 0
 	c.wait.Add(8)
 }
 
-func (c *careless) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (c *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +69,7 @@ func (c *careless) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (c *careless) etag(content string) string {
+func (c *faultyStore) etag(content string) string {
 	if c.fault == "keeps the ETag" {
 		return `"always"`
 	}
@@ -79,23 +79,23 @@ func (c *careless) etag(content string) string {
 
 // A store without conditional writes is refused by the first use, in one line that
 // names it, and nothing is left of the check.
-func TestCarelessStoresAreRefused(t *testing.T) {
+func TestCheckRejectsFaultyStores(t *testing.T) {
 	for fault, says := range map[string]string{
 		"":                                "",
 		"ignores If-None-Match":           "ignores If-None-Match on PUT",
 		"ignores If-Match":                "ignores If-Match on PUT",
-		"knows no If-None-Match":          "does not know PUT with If-None-Match",
-		"knows no If-Match":               "does not know PUT with If-Match",
-		"refuses every If-Match":          "refuses PUT with If-Match",
+		"knows no If-None-Match":          "does not support PUT with If-None-Match",
+		"knows no If-Match":               "does not support PUT with If-Match",
+		"refuses every If-Match":          "rejects PUT with If-Match",
 		"keeps the ETag":                  "keeps the ETag",
-		"forgets":                         "does not show what was written last",
-		"compares first and writes later": "carried out 8 of 8 PUTs at once",
+		"forgets":                         "returns stale reads",
+		"compares first and writes later": "applied 8 of 8 concurrent PUTs",
 	} {
 		t.Run(fault, func(t *testing.T) {
-			store := &careless{fault: fault, kept: map[string]string{}}
+			store := &faultyStore{fault: fault, kept: map[string]string{}}
 			server := httptest.NewServer(store)
 			defer server.Close()
-			p := enter(t, server.URL, "bucket")
+			p := openBucket(t, server.URL, "bucket")
 			if fault == "" {
 				must(t, p.guard.Check(t.Context()), p.guard.Check(t.Context()))
 				return
@@ -118,11 +118,11 @@ func TestCarelessStoresAreRefused(t *testing.T) {
 	}
 }
 
-// What is away or lacks the bucket is not called careless.
-func TestAStoreThatCannotBeChecked(t *testing.T) {
+// An unreachable store or a missing bucket is not reported as unsupported.
+func TestLongCheckUnreachableStore(t *testing.T) {
 	p := open(t)
-	for what, place := range map[string]*place{"away": enter(t, "http://127.0.0.1:1", p.bucket), "without the bucket": enter(t, p.endpoint, "nowhere-at-all")} {
-		err := place.guard.Seal(t.Context(), fence("a", 1))
+	for what, testBucket := range map[string]*testBucket{"away": openBucket(t, "http://127.0.0.1:1", p.bucket), "without the bucket": openBucket(t, p.endpoint, "nowhere-at-all")} {
+		err := testBucket.guard.Seal(t.Context(), fence("a", 1))
 		if err == nil || errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("a store that is %s: %v", what, err)
 		}

@@ -13,16 +13,12 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// Collect deletes the data objects of lock that no reader can find any more: what
-// was replaced or deleted, and what transactions left behind that did not commit. It
-// spares those that were written less than olderThan ago, by the store's own clock,
-// and returns how many it deleted. It needs no lock, and any process may run it, now
-// and then.
+// Collect deletes the unreferenced data objects of lock: replaced or deleted objects, and uploads
+// that were never committed. It keeps those younger than olderThan by the store's clock, and
+// returns the number deleted. Any process may call it without holding the lock.
 //
-// It is safe beside transactions of any length: before anything is deleted, the
-// manifest is written anew, so that no transaction that began earlier can commit what
-// it has uploaded; its function is run again. Snapshots that were taken earlier may
-// become [ErrOutdated]. A generous age, such as a day, makes both rare.
+// Collect is safe during transactions, but makes those with uploads run again, and can make
+// snapshots fail with [ErrOutdated]. An age such as 24 hours makes both rare.
 func (g *Guard) Collect(ctx context.Context, lock string, olderThan time.Duration) (deleted int, err error) {
 	action := fmt.Sprintf("collection of %q", lock)
 	if err := piton.ValidateLock(lock); err != nil {
@@ -31,19 +27,19 @@ func (g *Guard) Collect(ctx context.Context, lock string, olderThan time.Duratio
 	if olderThan < 0 {
 		return 0, fmt.Errorf("s3guard: %s: the age %v is negative", action, olderThan)
 	}
-	if err := g.ready(ctx); err != nil {
+	if err := g.ensureChecked(ctx); err != nil {
 		return 0, g.explain(ctx, action, err)
 	}
 	old, err := g.listOld(ctx, lock, olderThan)
 	if err != nil {
 		return 0, g.explain(ctx, action, err)
 	}
-	doomed, err := g.doom(ctx, lock, old)
+	garbage, err := g.markGarbage(ctx, lock, old)
 	if err != nil {
 		return 0, g.explain(ctx, action, err)
 	}
-	for _, key := range doomed {
-		if err := g.remove(ctx, g.dataFolder(lock)+key); err != nil {
+	for _, key := range garbage {
+		if err := g.remove(ctx, g.dataPrefix(lock)+key); err != nil {
 			return deleted, g.explain(ctx, action, err)
 		}
 		deleted++
@@ -51,11 +47,11 @@ func (g *Guard) Collect(ctx context.Context, lock string, olderThan time.Duratio
 	return deleted, nil
 }
 
-// listOld lists the data objects, named or not, that have the age.
+// listOld lists all data objects of at least the given age.
 func (g *Guard) listOld(ctx context.Context, lock string, age time.Duration) ([]string, error) {
 	var old []string
-	folder := g.dataFolder(lock)
-	pages := s3.NewListObjectsV2Paginator(g.client, &s3.ListObjectsV2Input{Bucket: &g.bucket, Prefix: &folder})
+	prefix := g.dataPrefix(lock)
+	pages := s3.NewListObjectsV2Paginator(g.client, &s3.ListObjectsV2Input{Bucket: &g.bucket, Prefix: &prefix})
 	for pages.HasMorePages() {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
@@ -63,53 +59,52 @@ func (g *Guard) listOld(ctx context.Context, lock string, age time.Duration) ([]
 		}
 		now, ok := awsmiddleware.GetServerTime(page.ResultMetadata)
 		if !ok {
-			return nil, errors.New("the store's answer has no Date, so that the age of its objects is not known")
+			return nil, errors.New("cannot determine object ages: the response has no Date header")
 		}
 		for _, o := range page.Contents {
-			// A Date has whole seconds, and may seem to be before what was just written.
+			// Date is truncated to seconds, so a new object can appear to have a negative age.
 			if age == 0 || o.LastModified != nil && now.Sub(*o.LastModified) >= age {
-				old = append(old, strings.TrimPrefix(aws.ToString(o.Key), folder))
+				old = append(old, strings.TrimPrefix(aws.ToString(o.Key), prefix))
 			}
 		}
 	}
 	return old, nil
 }
 
-// doom returns which of the keys the manifest does not name, and sees to it that
-// none of them ever will be. It may count a collection that then has nothing to do,
-// never the other way round.
-func (g *Guard) doom(ctx context.Context, lock string, keys []string) ([]string, error) {
+// markGarbage returns the keys that the manifest does not reference. It first records the
+// collection in the manifest, so that no open transaction can commit a reference to them.
+func (g *Guard) markGarbage(ctx context.Context, lock string, keys []string) ([]string, error) {
 	var delay backoff
 	for {
 		v, err := g.load(ctx, lock)
 		if err != nil {
 			return nil, err
 		}
-		named := map[string]bool{}
+		referenced := map[string]bool{}
 		for _, o := range v.Objects {
-			named[o.Key] = true
+			referenced[o.Key] = true
 		}
-		var doomed []string
+		var garbage []string
 		for _, key := range keys {
-			if !named[key] {
-				doomed = append(doomed, key)
+			if !referenced[key] {
+				garbage = append(garbage, key)
 			}
 		}
-		if len(doomed) == 0 {
+		if len(garbage) == 0 {
 			return nil, nil
 		}
 		if !v.exists() {
-			return nil, fmt.Errorf("there are %d data objects but no manifest, so that nothing tells which of them count", len(doomed))
+			return nil, fmt.Errorf("found %d data objects but no manifest; restore it or delete them by hand", len(garbage))
 		}
 		next := v.manifest
 		next.Collected++
-		answer, err := g.replace(ctx, v, next)
-		switch answer {
-		case written:
-			return doomed, nil
-		case refused:
+		result, err := g.replace(ctx, v, next)
+		switch result {
+		case putOK:
+			return garbage, nil
+		case putRejected:
 			return nil, err
-		case outdated:
+		case putConflict:
 			continue
 		}
 		if delay.wait(ctx) != nil {

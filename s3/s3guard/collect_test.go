@@ -10,7 +10,7 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-func TestCollectDeletesWhatNobodyCanFind(t *testing.T) {
+func TestLongCollectDeletesUnreferenced(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	if n, err := p.guard.Collect(ctx, "a", 0); n != 0 || err != nil {
 		t.Errorf("collecting a lock that was never sealed: %d, %v", n, err)
@@ -44,7 +44,7 @@ func TestCollectDeletesWhatNobodyCanFind(t *testing.T) {
 
 // A collection comes between a transaction's upload and its commit. The transaction
 // runs again, so that no manifest names what was deleted.
-func TestCollectBesideATransaction(t *testing.T) {
+func TestLongCollectDuringTx(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f))
 	runs := 0
@@ -65,10 +65,10 @@ func TestCollectBesideATransaction(t *testing.T) {
 
 // A transaction commits between a collection's look and its decision. What it names
 // is spared.
-func TestATransactionBesideCollect(t *testing.T) {
+func TestLongCommitDuringCollect(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "z", "1"), put(ctx, p.guard, f, "z", "2"))
-	collector, w := rewire(t, p)
+	collector, w := withHook(t, p)
 	runs := 0
 	must(t, p.guard.Tx(ctx, f, func(ctx context.Context, tx *s3guard.Tx) error {
 		must(t, tx.Put(ctx, "x", text("1")))
@@ -76,7 +76,7 @@ func TestATransactionBesideCollect(t *testing.T) {
 			return nil
 		}
 		w.hook = func(send func() (*http.Response, error)) (*http.Response, error) {
-			must(t, put(ctx, p.guard, f, "y", "1")) // by another, so that the decision is taken anew
+			must(t, put(ctx, p.guard, f, "y", "1")) // by another, so that the decision is repeated
 			return send()
 		}
 		if n, err := collector.guard.Collect(ctx, "a", 0); n != 2 || err != nil { // z's first, and the upload
@@ -90,7 +90,7 @@ func TestATransactionBesideCollect(t *testing.T) {
 }
 
 // A transaction reads what is replaced and collected before it gets to it.
-func TestATransactionReadsWhatIsCollected(t *testing.T) {
+func TestLongTxReadsCollectedObject(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "1"))
 	runs := 0
@@ -110,10 +110,10 @@ func TestATransactionReadsWhatIsCollected(t *testing.T) {
 }
 
 // The age of an object is the difference of two times of the store.
-func TestTheStoreTellsTheAge(t *testing.T) {
+func TestLongCollectUsesStoreClock(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "1"), put(ctx, p.guard, f, "x", "2"))
-	q, w := rewire(t, p)
+	q, w := withHook(t, p)
 	w.reads = func(answer *http.Response) { answer.Header.Del("Date") }
 	if n, err := q.guard.Collect(ctx, "a", time.Hour); n != 0 || err == nil {
 		t.Errorf("collecting by a store that tells no time: %d, %v; want an error", n, err)

@@ -11,27 +11,26 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// CommitError is what [Guard.Tx] returns when it could not learn in time whether it
-// has committed. errors.Is finds [piton.ErrUnknown] and the client's error.
-// [Guard.Outcome] asks again.
+// CommitError reports that [Guard.Tx] could not determine whether it committed. It wraps
+// [piton.ErrUnknown] and the client's error. Pass it to [Guard.Outcome] to check again.
 type CommitError struct {
 	Fence piton.Fence
-	Err   error // the client's
+	Err   error // from the S3 client
 
-	id string
-	on version // what the commit was to replace
+	id   string
+	base version // the manifest that the commit tried to replace
 }
 
 func (e *CommitError) Error() string {
-	return fmt.Sprintf("s3guard: the commit under lock %q with token %d was not answered, so it may or may not have been carried out; ask Outcome, or look at the objects, before repeating it: %v",
+	return fmt.Sprintf("s3guard: outcome of commit under lock %q with token %d is unknown; call Outcome before retrying: %v",
 		e.Fence.Lock, e.Fence.Token, e.Err)
 }
 
-// Unwrap makes errors.Is find piton.ErrUnknown and the client's error.
+// Unwrap returns [piton.ErrUnknown] and the client's error.
 func (e *CommitError) Unwrap() []error { return []error{piton.ErrUnknown, e.Err} }
 
-// commit writes the manifest with what t has written, on top of the version that t
-// began with, or of a later one that leaves alone what t has read.
+// commit adds t's writes to the manifest. If another transaction commits first without
+// changing what t has read, commit tries again on top of it.
 func (t *Tx) commit(ctx context.Context) error {
 	if len(t.writes) == 0 {
 		return nil
@@ -42,27 +41,27 @@ func (t *Tx) commit(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
-	try := limit / 3 // for one request, which may meet silence
-	on := t.base
+	requestTimeout := limit / 3 // leaves time to retry a request that hangs
+	base := t.base
 	if time.Since(t.began) >= freshFor {
-		now, err := t.look(ctx, try)
+		current, err := t.reload(ctx, requestTimeout)
 		if err != nil { // nothing was sent
 			return t.guard.explain(ctx, t.commitAction(), err)
 		}
-		if err := t.stillGood(now); err != nil {
+		if err := t.checkRebase(current); err != nil {
 			return err
 		}
-		on = now
+		base = current
 	}
 	for {
-		now, committed, err := t.decide(ctx, on, try)
+		current, committed, err := t.commitOn(ctx, base, requestTimeout)
 		if committed || err != nil {
 			return err
 		}
-		if err := t.stillGood(now); err != nil {
+		if err := t.checkRebase(current); err != nil {
 			return err
 		}
-		on = now
+		base = current
 	}
 }
 
@@ -70,75 +69,73 @@ func (t *Tx) commitAction() string {
 	return fmt.Sprintf("commit under %q with token %d", t.fence.Lock, t.fence.Token)
 }
 
-// decide sends the commit on top of one version until it is committed, or never will
-// be, because the version is gone: then now is what has come instead. Sending the same
-// PUT twice is harmless, since its condition is true once. So one that is not answered
-// is sent again, unless the manifest already shows it.
-func (t *Tx) decide(ctx context.Context, on version, try time.Duration) (now version, committed bool, err error) {
-	doubt := false
+// commitOn retries the commit on one base version until it succeeds or another writer replaces
+// that version, which it then returns. Retrying is safe because the PUT's condition can hold
+// only once.
+func (t *Tx) commitOn(ctx context.Context, base version, requestTimeout time.Duration) (current version, committed bool, err error) {
+	mayHaveApplied := false
 	var delay backoff
 	for {
-		answer, err := t.send(ctx, on, try)
-		switch answer {
-		case written:
-			return on, true, nil
-		case refused:
-			if doubt {
-				return on, false, t.unknown(on, err)
+		result, err := t.send(ctx, base, requestTimeout)
+		switch result {
+		case putOK:
+			return base, true, nil
+		case putRejected:
+			if mayHaveApplied {
+				return base, false, t.unknown(base, err)
 			}
-			return on, false, t.guard.explain(ctx, t.commitAction(), err)
-		case unanswered:
-			doubt = true
+			return base, false, t.guard.explain(ctx, t.commitAction(), err)
+		case putUnknown:
+			mayHaveApplied = true
 		}
-		if answer != outdated && delay.wait(ctx) != nil {
-			return on, false, t.unknown(on, err)
+		if result != putConflict && delay.wait(ctx) != nil {
+			return base, false, t.unknown(base, err)
 		}
-		now, loadErr := t.look(ctx, try)
+		current, loadErr := t.reload(ctx, requestTimeout)
 		if loadErr != nil {
-			return on, false, t.unknown(on, errors.Join(err, loadErr))
+			return base, false, t.unknown(base, errors.Join(err, loadErr))
 		}
-		switch what := outcome(now, on, t.id); {
-		case what == Committed:
-			return now, true, nil
-		case what == RolledBack:
-			return now, false, nil
-		case now.etag != on.etag:
-			return on, false, t.unknown(on, fmt.Errorf("the manifest no longer tells: %w", err))
-		case answer == outdated && delay.wait(ctx) != nil: // by a reader that lags behind
-			return on, false, t.unknown(on, err)
+		switch state := outcome(current, base, t.id); {
+		case state == Committed:
+			return current, true, nil
+		case state == RolledBack:
+			return current, false, nil
+		case current.etag != base.etag:
+			return base, false, t.unknown(base, fmt.Errorf("the manifest's commit history is too short: %w", err))
+		case result == putConflict && delay.wait(ctx) != nil: // our read lagged behind the write
+			return base, false, t.unknown(base, err)
 		}
 	}
 }
 
-// freshFor is for how long a transaction takes its manifest for the present one. One
-// that took longer reads it again before it commits, since a refusal tells nothing
-// when more has been committed meanwhile than a manifest remembers.
+// freshFor is the age after which a transaction reloads the manifest before committing.
+// A failed PUT is ambiguous if more than keptCommits commits have happened since its base.
 var freshFor = time.Second
 
-// stillGood tells whether t can be committed on top of what is there now.
-func (t *Tx) stillGood(now version) error {
-	if err := admit(now, t.fence); err != nil {
+// checkRebase returns nil if t may commit on top of current.
+func (t *Tx) checkRebase(current version) error {
+	if err := admit(current, t.fence); err != nil {
 		return err
 	}
-	if t.disturbed(now.manifest) {
-		return errAgain
+	if t.conflictsWith(current.manifest) {
+		return errConflict
 	}
 	return nil
 }
 
 // send tries to commit once.
-func (t *Tx) send(ctx context.Context, on version, try time.Duration) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, try)
+func (t *Tx) send(ctx context.Context, base version, requestTimeout time.Duration) (putResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return t.guard.replace(ctx, on, on.with(t.id, t.writes))
+	return t.guard.replace(ctx, base, base.with(t.id, t.writes))
 }
 
-// look reads the manifest, for as long as there is time.
-func (t *Tx) look(ctx context.Context, try time.Duration) (version, error) {
+// reload reads the manifest, retrying until ctx is done.
+func (t *Tx) reload(ctx context.Context, requestTimeout time.Duration) (version, error) {
 	var delay backoff
 	for {
-		once, cancel := context.WithTimeout(ctx, try)
-		v, err := t.guard.load(once, t.fence.Lock)
+		attempt, cancel := context.WithTimeout(ctx, requestTimeout)
+		v, err := t.guard.load(attempt, t.fence.Lock)
 		cancel()
 		if err == nil || delay.wait(ctx) != nil {
 			return v, err
@@ -146,13 +143,13 @@ func (t *Tx) look(ctx context.Context, try time.Duration) (version, error) {
 	}
 }
 
-func (t *Tx) unknown(on version, err error) error {
-	return &CommitError{Fence: t.fence, Err: err, id: t.id, on: on}
+func (t *Tx) unknown(base version, err error) error {
+	return &CommitError{Fence: t.fence, Err: err, id: t.id, base: base}
 }
 
-// disturbed tells whether t would not have read what it has read, had it begun at
-// m. After a collection, what t has uploaded may be gone.
-func (t *Tx) disturbed(m manifest) bool {
+// conflictsWith reports whether m changes anything that t has read, or records a collection
+// that may have deleted t's uploads.
+func (t *Tx) conflictsWith(m manifest) bool {
 	if m.Collected != t.base.Collected && len(t.uploaded) > 0 {
 		return true
 	}
@@ -167,36 +164,36 @@ func (t *Tx) disturbed(m manifest) bool {
 	return false
 }
 
-// Outcome is what became of a transaction.
+// Outcome says whether a transaction committed.
 type Outcome int
 
-// The outcomes. Undecided is an answer too: the commit may still be on its way.
+// Results of [Guard.Outcome].
 const (
-	Undecided  Outcome = iota // not ended yet, or too many others have committed since
+	Undecided  Outcome = iota // may still commit, or is too old to tell
 	Committed                 // the transaction is committed
 	RolledBack                // the transaction is not committed and never will be
 )
 
-// Outcome asks the bucket what became of the transaction whose [Guard.Tx] returned
-// err, a *[CommitError]. A manifest remembers the last 32 commits.
+// Outcome reports whether the transaction that failed with err, a [*CommitError], committed.
+// It can tell for the lock's last 32 commits.
 func (g *Guard) Outcome(ctx context.Context, err error) (Outcome, error) {
-	var lost *CommitError
-	if !errors.As(err, &lost) {
+	var commitErr *CommitError
+	if !errors.As(err, &commitErr) {
 		return Undecided, fmt.Errorf("s3guard: outcome: want the *CommitError that Tx returned, got: %w", err)
 	}
-	now, err := g.load(ctx, lost.Fence.Lock)
+	current, err := g.load(ctx, commitErr.Fence.Lock)
 	if err != nil {
 		return Undecided, g.explain(ctx, "outcome", err)
 	}
-	return outcome(now, lost.on, lost.id), nil
+	return outcome(current, commitErr.base, commitErr.id), nil
 }
 
-// outcome is what the manifest tells about the commit id that was to replace on.
-func outcome(now, on version, id string) Outcome {
+// outcome looks up the commit id, which tried to replace base, in the current manifest.
+func outcome(current, base version, id string) Outcome {
 	switch {
-	case slices.Contains(now.Commits, id):
+	case slices.Contains(current.Commits, id):
 		return Committed
-	case !now.exists(), now.etag == on.etag, now.Seq < on.Seq, now.Seq-on.Seq > keptCommits:
+	case !current.exists(), current.etag == base.etag, current.Seq < base.Seq, current.Seq-base.Seq > keptCommits:
 		return Undecided
 	}
 	return RolledBack

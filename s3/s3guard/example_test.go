@@ -40,7 +40,7 @@ func Example() {
 	})
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		log.Print("another holder has come since; nothing was written: ", err)
+		log.Print("the lease was lost and nothing was written: ", err)
 	case errors.Is(err, piton.ErrUnknown):
 		outcome, err := guard.Outcome(ctx, err) // committed or not
 		log.Print(outcome, err)
@@ -48,7 +48,7 @@ func Example() {
 		log.Print(err)
 	}
 
-	state, err := guard.Read(ctx, "invoices/7", "state") // by anybody
+	state, err := guard.Read(ctx, "invoices/7", "state") // needs no lock
 	fmt.Println(string(state), err)
 	deleted, err := guard.Collect(ctx, "invoices/7", 24*time.Hour) // once a day
 	fmt.Println(deleted, err)

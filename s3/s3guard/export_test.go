@@ -3,7 +3,7 @@ package s3guard
 import "time"
 
 // Encode is how a lock's name is part of keys.
-func Encode(name string) string { return encode(name, longest) }
+func Encode(name string) string { return encode(name, maxSegment) }
 
 // KeptCommits is how many commits a manifest remembers.
 const KeptCommits = keptCommits

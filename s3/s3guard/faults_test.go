@@ -15,10 +15,10 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-// cutPlace is a bucket behind a proxy that breaks a direction when a manifest is
+// proxiedBucket is a bucket behind a proxy that breaks a direction when a manifest is
 // written, and heals it when the client sends the next request, if it may.
-type cutPlace struct {
-	*place
+type proxiedBucket struct {
+	*testBucket
 	proxy *faultproxy.Proxy
 
 	mu    sync.Mutex
@@ -37,17 +37,17 @@ const (
 	struck
 )
 
-func openCut(tb testing.TB) (direct *place, through *cutPlace) {
+func openCut(tb testing.TB) (direct *testBucket, through *proxiedBucket) {
 	tb.Helper()
 	direct = open(tb)
 	proxy := faultproxy.Start(tb, strings.TrimPrefix(direct.endpoint, "http://"))
-	b := &cutPlace{place: enter(tb, "http://"+proxy.Addr(), direct.bucket), proxy: proxy}
+	b := &proxiedBucket{testBucket: openBucket(tb, "http://"+proxy.Addr(), direct.bucket), proxy: proxy}
 	b.guard.CommitTimeout = 3 * time.Second // a third of it for one silence
 	proxy.OnData(b.onData)
 	return direct, b
 }
 
-func (b *cutPlace) onData(dir faultproxy.Direction, data []byte) {
+func (b *proxiedBucket) onData(dir faultproxy.Direction, data []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if dir != faultproxy.ToServer {
@@ -66,15 +66,15 @@ func (b *cutPlace) onData(dir faultproxy.Direction, data []byte) {
 }
 
 // arm sets the fault for the next PUT of a manifest; met is closed when it comes.
-func (b *cutPlace) arm(dir faultproxy.Direction, mode faultproxy.Mode, heals bool) (met <-chan struct{}) {
+func (b *proxiedBucket) arm(dir faultproxy.Direction, mode faultproxy.Mode, heals bool) (met <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.dir, b.mode, b.heals, b.state, b.met = dir, mode, heals, armed, make(chan struct{})
 	return b.met
 }
 
-// heal ends the fault, and tells whether there was one.
-func (b *cutPlace) heal() bool {
+// heal ends the fault, and reports whether there was one.
+func (b *proxiedBucket) heal() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.state = off
@@ -100,7 +100,7 @@ var faults = []struct {
 
 // The connection breaks 50 times at the PUT that commits. Tx finds out each time, and
 // the counter goes up by one for each success.
-func TestGuardCommitOfObjectsIsCut(t *testing.T) {
+func TestLongCommitInterrupted(t *testing.T) {
 	direct, b := openCut(t)
 	f, ctx := fence("a", 1), t.Context()
 	must(t, direct.guard.Seal(ctx, f), add(ctx, b.guard, f, "x"))
@@ -123,7 +123,7 @@ func TestGuardCommitOfObjectsIsCut(t *testing.T) {
 
 // The connection stays broken, so that Tx cannot know. It says so, and Outcome tells
 // the truth afterwards.
-func TestGuardCommitOfObjectsStaysUnknown(t *testing.T) {
+func TestLongCommitStaysUnknown(t *testing.T) {
 	direct, b := openCut(t)
 	f, ctx := fence("a", 1), t.Context()
 	must(t, direct.guard.Seal(ctx, f), put(ctx, b.guard, f, "x", "before"))
@@ -155,7 +155,7 @@ func TestGuardCommitOfObjectsStaysUnknown(t *testing.T) {
 }
 
 // A seal that is cut off is never reported as refused, and can be repeated.
-func TestSealsAreCut(t *testing.T) {
+func TestLongSealInterrupted(t *testing.T) {
 	direct, b := openCut(t)
 	must(t, b.guard.Check(t.Context()))
 	for i := range 15 {

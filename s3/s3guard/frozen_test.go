@@ -54,7 +54,7 @@ func holder() int {
 
 // A worker process is frozen within its transaction. Its successor does not wait for
 // it, and its late commit changes nothing.
-func TestGuardFrozenHolderOfObjects(t *testing.T) {
+func TestLongFrozenS3Holder(t *testing.T) {
 	p := open(t)
 	old, young := fence("frozen", 1), fence("frozen", 2)
 	cmd := exec.CommandContext(t.Context(), os.Args[0])

@@ -36,15 +36,15 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// counted is a transport that knows how many requests are under way, and what was
+// countingTransport is a transport that knows how many requests are under way, and what was
 // sent.
-type counted struct {
+type countingTransport struct {
 	http.RoundTripper
 	open atomic.Int64
 	puts atomic.Int64
 }
 
-func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	c.open.Add(1)
 	defer c.open.Add(-1)
 	if r.Method == http.MethodPut {
@@ -54,8 +54,8 @@ func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // connect makes a client of its own, with connections of its own.
-func connect(endpoint string) (*s3.Client, *counted) {
-	transport := &counted{RoundTripper: &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}}
+func connect(endpoint string) (*s3.Client, *countingTransport) {
+	transport := &countingTransport{RoundTripper: &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}}
 	return s3.New(s3.Options{
 		Region:       servertest.S3Region,
 		BaseEndpoint: &endpoint,
@@ -67,33 +67,33 @@ func connect(endpoint string) (*s3.Client, *counted) {
 	}), transport
 }
 
-// place is a bucket with a client to look at it.
-type place struct {
+// testBucket is a bucket with a client to look at it.
+type testBucket struct {
 	endpoint, bucket string
 	client           *s3.Client
-	transport        *counted
+	transport        *countingTransport
 	guard            *s3guard.Guard
 }
 
 // open makes an empty bucket on the shared server, and a guard of it.
-func open(tb testing.TB) *place {
+func open(tb testing.TB) *testBucket {
 	tb.Helper()
 	server := servertest.SharedS3(tb)
-	return enter(tb, server.Endpoint(), server.NewBucket(tb))
+	return openBucket(tb, server.Endpoint(), server.NewBucket(tb))
 }
 
-// enter is another client of a bucket.
-func enter(tb testing.TB, endpoint, bucket string) *place {
+// openBucket returns another client of a bucket.
+func openBucket(tb testing.TB, endpoint, bucket string) *testBucket {
 	tb.Helper()
 	client, transport := connect(endpoint)
 	tb.Cleanup(transport.RoundTripper.(*http.Transport).CloseIdleConnections)
 	guard, err := s3guard.New(client, bucket, "app")
 	must(tb, err)
-	return &place{endpoint, bucket, client, transport, guard}
+	return &testBucket{endpoint, bucket, client, transport, guard}
 }
 
 // keys lists what the bucket has under a prefix.
-func (p *place) keys(tb testing.TB, prefix string) []string {
+func (p *testBucket) keys(tb testing.TB, prefix string) []string {
 	tb.Helper()
 	keys, err := list(tb.Context(), p.client, p.bucket, prefix)
 	must(tb, err)
@@ -150,7 +150,7 @@ func number(content []byte, err error) (int, error) {
 	return strconv.Atoi(string(bytes.TrimSpace(content)))
 }
 
-func (p *place) wants(tb testing.TB, lock, name, want string) {
+func (p *testBucket) wants(tb testing.TB, lock, name, want string) {
 	tb.Helper()
 	got, err := p.guard.Read(tb.Context(), lock, name)
 	if err != nil || string(got) != want {
@@ -167,7 +167,7 @@ func wantStale(tb testing.TB, err error, f, mark piton.Fence) {
 }
 
 // upload writes an object past the guard.
-func (p *place) upload(ctx context.Context, key, content string) error {
+func (p *testBucket) upload(ctx context.Context, key, content string) error {
 	_, err := p.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &p.bucket, Key: &key, Body: text(content)})
 	return err
 }

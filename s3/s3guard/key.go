@@ -7,16 +7,13 @@ import (
 	"strings"
 )
 
-// longest is the most bytes of one encoded name. Stores on a file system allow 255
-// bytes between two slashes, and all S3 stores 1024 bytes of a key.
-const longest = 200
+// maxSegment limits an encoded name. File-backed stores allow 255 bytes per path segment.
+const maxSegment = 200
 
-// encode makes one part of a key of an opaque name: letters, digits, "-" and "_"
-// stay as they are, every other byte is a dot and two hexadecimal digits. What gets
-// too long that way ends after two dots, which nothing else contains, with the
-// SHA-256 of the name. So distinct names stay distinct, no part is "." or "..", and
-// nothing needs escaping in a URL.
-func encode(name string, most int) string {
+// encode turns a name into a unique, URL-safe key segment of at most limit bytes.
+// Bytes other than letters, digits, "-" and "_" become a dot and two hex digits. A result that
+// is too long is truncated and ends in ".." and the name's SHA-256.
+func encode(name string, limit int) string {
 	var b strings.Builder
 	for i := range len(name) {
 		switch c := name[i]; {
@@ -26,18 +23,18 @@ func encode(name string, most int) string {
 			fmt.Fprintf(&b, ".%02X", c)
 		}
 	}
-	if b.Len() <= most {
+	if b.Len() <= limit {
 		return b.String()
 	}
 	sum := sha256.Sum256([]byte(name))
-	return b.String()[:most-2-2*sha256.Size] + ".." + hex.EncodeToString(sum[:])
+	return b.String()[:limit-2-2*sha256.Size] + ".." + hex.EncodeToString(sum[:])
 }
 
 func (g *Guard) manifestKey(lock string) string {
-	return g.prefix + "manifest/" + encode(lock, longest)
+	return g.prefix + "manifest/" + encode(lock, maxSegment)
 }
 
-// dataFolder is what the keys of all data objects of a lock begin with.
-func (g *Guard) dataFolder(lock string) string {
-	return g.prefix + "data/" + encode(lock, longest) + "/"
+// dataPrefix returns the key prefix of a lock's data objects.
+func (g *Guard) dataPrefix(lock string) string {
+	return g.prefix + "data/" + encode(lock, maxSegment) + "/"
 }

@@ -16,14 +16,12 @@ import (
 
 const (
 	format      = 1
-	keptCommits = 32 // ids of commits in a manifest
+	keptCommits = 32 // length of a manifest's commit history
 	readTries   = 3
 )
 
-// manifest is the object of a lock that says which data objects count. Every write
-// of it changes its text, and with that its ETag: a seal raises the token, a commit
-// seq, a collection collected. None of them ever goes back, so that no text, and no
-// ETag, comes twice.
+// manifest holds a lock's high-water mark and its current objects. Every write increases
+// Token, Seq or Collected, so an ETag never repeats.
 type manifest struct {
 	Format    int               `json:"piton"`
 	Lock      string            `json:"lock"`
@@ -31,19 +29,19 @@ type manifest struct {
 	Holder    string            `json:"holder"`
 	Seq       int64             `json:"seq"`               // commits so far
 	Collected int64             `json:"collected"`         // collections so far
-	Commits   []string          `json:"commits,omitempty"` // ids of the last ones, the newest at the end
-	Objects   map[string]object `json:"objects,omitempty"` // by the name that users know
+	Commits   []string          `json:"commits,omitempty"` // recent commit IDs, oldest first
+	Objects   map[string]object `json:"objects,omitempty"` // by name
 }
 
-// object is a data object: the last part of its key.
+// object refers to a data object by the last segment of its key.
 type object struct {
 	Key string `json:"key"`
 }
 
-// version is a manifest as the store has it, or that there is none.
+// version is a manifest together with the ETag it was read with.
 type version struct {
 	manifest
-	etag string // "" when there is none
+	etag string // empty if the manifest does not exist
 }
 
 func (v version) exists() bool { return v.etag != "" }
@@ -52,7 +50,7 @@ func (m manifest) mark() piton.Fence {
 	return piton.Fence{Lock: m.Lock, Token: m.Token, Holder: m.Holder}
 }
 
-// with is the manifest after one more commit.
+// with returns a copy of m with a commit applied. A nil write deletes the object.
 func (m manifest) with(id string, writes map[string]*object) manifest {
 	m.Seq++
 	m.Commits = append(slices.Clone(m.Commits), id)
@@ -71,7 +69,7 @@ func (m manifest) with(id string, writes map[string]*object) manifest {
 	return m
 }
 
-// names are those of the data objects, sorted.
+// names returns the sorted object names.
 func (m manifest) names() []string { return slices.Sorted(maps.Keys(m.Objects)) }
 
 // load reads the manifest of a lock.
@@ -80,7 +78,7 @@ func (g *Guard) load(ctx context.Context, lock string) (version, error) {
 		return version{}, err
 	}
 	text, etag, err := g.fetch(ctx, g.manifestKey(lock))
-	if missing(err) {
+	if isNotFound(err) {
 		return version{manifest: manifest{Format: format, Lock: lock}}, nil
 	}
 	if err != nil {
@@ -88,16 +86,15 @@ func (g *Guard) load(ctx context.Context, lock string) (version, error) {
 	}
 	v := version{etag: etag}
 	if err := json.Unmarshal(text, &v.manifest); err != nil {
-		return version{}, fmt.Errorf("the object %s is no manifest of this package: %w", g.manifestKey(lock), err)
+		return version{}, fmt.Errorf("the object %s is not a manifest of this package: %w", g.manifestKey(lock), err)
 	}
 	if v.Format != format || v.Lock != lock || v.etag == "" || v.Token < 1 {
-		return version{}, fmt.Errorf("the object %s is no manifest of lock %q in format %d: it says lock %q and format %d", g.manifestKey(lock), lock, format, v.Lock, v.Format)
+		return version{}, fmt.Errorf("the object %s is not a manifest of lock %q in format %d: it says lock %q and format %d", g.manifestKey(lock), lock, format, v.Lock, v.Format)
 	}
 	return v, nil
 }
 
-// fetch reads a whole object. The client tries requests again by itself, but not
-// bodies that break off.
+// fetch reads a whole object. It retries truncated bodies, which the SDK does not.
 func (g *Guard) fetch(ctx context.Context, key string) (body []byte, etag string, err error) {
 	var delay backoff
 	for try := 1; ; try++ {
@@ -106,7 +103,7 @@ func (g *Guard) fetch(ctx context.Context, key string) (body []byte, etag string
 			return nil, "", err
 		}
 		body, err = io.ReadAll(out.Body)
-		_ = out.Body.Close() // it has been read, or is of no use
+		_ = out.Body.Close()
 		if err == nil {
 			return body, aws.ToString(out.ETag), nil
 		}
@@ -116,21 +113,19 @@ func (g *Guard) fetch(ctx context.Context, key string) (body []byte, etag string
 	}
 }
 
-// replace writes next in the place of v, if the store still has v. The store
-// compares and writes in one step.
-func (g *Guard) replace(ctx context.Context, v version, next manifest) (answer, error) {
+// replace atomically replaces v with next, if v is still current.
+func (g *Guard) replace(ctx context.Context, v version, next manifest) (putResult, error) {
 	text, err := json.Marshal(next)
 	if err != nil {
-		return refused, err
+		return putRejected, err
 	}
-	_, answer, err := g.putIf(ctx, g.manifestKey(v.Lock), v.etag, text)
-	return answer, err
+	_, result, err := g.putIf(ctx, g.manifestKey(v.Lock), v.etag, text)
+	return result, err
 }
 
-// putIf writes an object if its ETag is etag, or if there is none and etag is "".
-// It sends one request: one that is sent again by the client would be refused when
-// the first had arrived, and what that means is for the caller to find out.
-func (g *Guard) putIf(ctx context.Context, key, etag string, text []byte) (newETag string, _ answer, _ error) {
+// putIf writes an object if its ETag matches. An empty etag requires that it does not exist.
+// SDK retries are off: they would report a successful PUT with a lost response as a conflict.
+func (g *Guard) putIf(ctx context.Context, key, etag string, text []byte) (newETag string, _ putResult, _ error) {
 	in := &s3.PutObjectInput{Bucket: &g.bucket, Key: &key, Body: bytes.NewReader(text), ContentType: aws.String("application/json")}
 	if etag == "" {
 		in.IfNoneMatch = aws.String("*")
@@ -139,7 +134,7 @@ func (g *Guard) putIf(ctx context.Context, key, etag string, text []byte) (newET
 	}
 	out, err := g.client.PutObject(ctx, in, func(o *s3.Options) { o.RetryMaxAttempts = 1 })
 	if err != nil {
-		return "", answerOf(err), err
+		return "", classifyPut(err), err
 	}
-	return aws.ToString(out.ETag), written, nil
+	return aws.ToString(out.ETag), putOK, nil
 }

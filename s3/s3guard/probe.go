@@ -8,17 +8,13 @@ import (
 	"sync/atomic"
 )
 
-// Check finds out whether the store does what everything here rests on: a PUT with
-// If-Match or If-None-Match is refused when its condition is false, and of several
-// at the same time only one is carried out. It works on an object of its own, which
-// it deletes. The first use of a [Guard] calls it; only what passed is remembered.
-//
-// The error of a store that fails wraps [errors.ErrUnsupported]. A store that passes
-// may still be one that compares first and writes later, only not this time.
+// Check tests whether the store supports atomic conditional writes, using a temporary object.
+// If it does not, the error wraps [errors.ErrUnsupported]. Writes call Check until it has passed
+// once. The atomicity test is a race, so it can miss a faulty store.
 func (g *Guard) Check(ctx context.Context) error {
 	p := &probe{Guard: g, ctx: ctx, key: g.prefix + "probe/" + newID()}
 	defer p.clean()
-	for _, step := range []func() error{p.absent, p.create, p.createAgain, p.matchWrong, p.matchRight, p.matchOld, p.race} {
+	for _, step := range []func() error{p.readMissing, p.create, p.createAgain, p.matchWrong, p.matchRight, p.matchOld, p.race} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -27,39 +23,39 @@ func (g *Guard) Check(ctx context.Context) error {
 	return nil
 }
 
-// probe is one check. Its steps build on each other.
+// probe holds the state of one Check. Each step depends on the previous ones.
 type probe struct {
 	*Guard
 	ctx   context.Context
 	key   string
-	first string // ETags
-	last  string
+	first string // ETag after create
+	last  string // ETag after matchRight
 }
 
-func (p *probe) put(etag, text string) (string, answer, error) {
+func (p *probe) put(etag, text string) (string, putResult, error) {
 	return p.putIf(p.ctx, p.key, etag, []byte(text))
 }
 
 // unsupported names the store, what it does wrong, and what to do.
 func (p *probe) unsupported(what string) error {
-	return fmt.Errorf("%s (bucket %q) %s, so that a stale holder could overwrite a newer one's objects; use a store with conditional writes, such as Amazon S3, or a newer release of this one: %w", p.store(), p.bucket, what, errors.ErrUnsupported)
+	return fmt.Errorf("%s (bucket %q) %s; use a store with conditional writes, such as Amazon S3: %w", p.store(), p.bucket, what, errors.ErrUnsupported)
 }
 
-// absent reads what is not there, which needs a privilege of its own.
-func (p *probe) absent() error {
-	if _, _, err := p.fetch(p.ctx, p.key); err != nil && !missing(err) {
+// readMissing checks for s3:ListBucket, without which a missing object yields 403, not 404.
+func (p *probe) readMissing() error {
+	if _, _, err := p.fetch(p.ctx, p.key); err != nil && !isNotFound(err) {
 		return fmt.Errorf("checking the store: %w", err)
 	}
 	return nil
 }
 
 func (p *probe) create() (err error) {
-	var said answer
-	p.first, said, err = p.put("", "1")
+	var result putResult
+	p.first, result, err = p.put("", "1")
 	switch {
 	case statusOf(err) == 501:
-		return p.unsupported("does not know PUT with If-None-Match")
-	case said != written:
+		return p.unsupported("does not support PUT with If-None-Match")
+	case result != putOK:
 		return fmt.Errorf("checking the store: %w", err)
 	case p.first == "":
 		return p.unsupported("returns no ETag")
@@ -67,33 +63,33 @@ func (p *probe) create() (err error) {
 	return nil
 }
 
-// refuses checks that a PUT whose condition is false is not carried out.
-func (p *probe) refuses(etag, header string) error {
-	_, said, err := p.put(etag, header)
+// expectRejected checks that a PUT with a false condition fails.
+func (p *probe) expectRejected(etag, header string) error {
+	_, result, err := p.put(etag, header)
 	switch {
-	case said == written:
+	case result == putOK:
 		return p.unsupported("ignores " + header + " on PUT")
-	case said == outdated || said == busy:
+	case result == putConflict || result == putRetryable:
 		return nil
 	case statusOf(err) == 501:
-		return p.unsupported("does not know PUT with " + header)
+		return p.unsupported("does not support PUT with " + header)
 	}
 	return fmt.Errorf("checking the store: %w", err)
 }
 
-func (p *probe) createAgain() error { return p.refuses("", "If-None-Match") }
+func (p *probe) createAgain() error { return p.expectRejected("", "If-None-Match") }
 
 func (p *probe) matchWrong() error {
-	return p.refuses(`"00000000000000000000000000000000"`, "If-Match")
+	return p.expectRejected(`"00000000000000000000000000000000"`, "If-Match")
 }
 
 func (p *probe) matchRight() (err error) {
-	var said answer
-	p.last, said, err = p.put(p.first, "2")
+	var result putResult
+	p.last, result, err = p.put(p.first, "2")
 	switch {
-	case said == outdated, statusOf(err) == 501:
-		return p.unsupported(fmt.Sprintf("refuses PUT with If-Match and the present ETag (%v)", err))
-	case said != written:
+	case result == putConflict, statusOf(err) == 501:
+		return p.unsupported(fmt.Sprintf("rejects PUT with If-Match and the current ETag (%v)", err))
+	case result != putOK:
 		return fmt.Errorf("checking the store: %w", err)
 	case p.last == p.first || p.last == "":
 		return p.unsupported("keeps the ETag of an object whose content changes")
@@ -103,15 +99,14 @@ func (p *probe) matchRight() (err error) {
 	case err != nil:
 		return fmt.Errorf("checking the store: %w", err)
 	case string(content) != "2" || etag != p.last:
-		return p.unsupported("does not show what was written last")
+		return p.unsupported("returns stale reads")
 	}
 	return nil
 }
 
-func (p *probe) matchOld() error { return p.refuses(p.first, "If-Match") }
+func (p *probe) matchOld() error { return p.expectRejected(p.first, "If-Match") }
 
-// race lets several overwrite one version at once. Stores that compare first and
-// write later let more than one through.
+// race sends concurrent PUTs with the same If-Match. At most one may succeed.
 func (p *probe) race() error {
 	const writers = 8
 	var won atomic.Int32
@@ -119,11 +114,11 @@ func (p *probe) race() error {
 	var all sync.WaitGroup
 	for i := range writers {
 		all.Go(func() {
-			_, said, err := p.put(p.last, fmt.Sprint("race ", i))
-			switch said {
-			case written:
+			_, result, err := p.put(p.last, fmt.Sprint("race ", i))
+			switch result {
+			case putOK:
 				won.Add(1)
-			case outdated, busy:
+			case putConflict, putRetryable:
 			default:
 				failed[i] = err
 			}
@@ -132,7 +127,7 @@ func (p *probe) race() error {
 	all.Wait()
 	switch err := errors.Join(failed[:]...); {
 	case won.Load() > 1:
-		return p.unsupported(fmt.Sprintf("carried out %d of %d PUTs at once that had one If-Match", won.Load(), writers))
+		return p.unsupported(fmt.Sprintf("applied %d of %d concurrent PUTs with the same If-Match", won.Load(), writers))
 	case err != nil:
 		return fmt.Errorf("checking the store: %w", err)
 	}
@@ -140,7 +135,7 @@ func (p *probe) race() error {
 }
 
 func (p *probe) clean() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.ctx), dropTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.ctx), cleanupTimeout)
 	defer cancel()
-	_ = p.remove(ctx, p.key) // one small object more is no reason to refuse the store
+	_ = p.remove(ctx, p.key) // a leftover probe object is harmless
 }

@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// MaxHolderBytes is the longest holder id that a manifest keeps.
+	// MaxHolderBytes is the maximum length of a holder ID.
 	MaxHolderBytes = 512
-	// MaxPrefixBytes leaves room for everything else in the 1024 bytes of a key.
+	// MaxPrefixBytes is the maximum length of a prefix. S3 limits whole keys to 1024 bytes.
 	MaxPrefixBytes = 512
 )
 
-// Guard keeps the manifests of one prefix in a bucket. It is safe for concurrent
-// use. It implements [piton.Guard].
+// Guard is a [piton.Guard] for the objects under one prefix. It is safe for concurrent use.
 type Guard struct {
-	// CommitTimeout is how long [Guard.Tx] tries to commit and to learn the outcome,
-	// once it has begun to; 0 means 10 s. Set it before the first use.
+	// CommitTimeout limits the commit of [Guard.Tx], including retries.
+	// Zero means 10 seconds. Set it before first use.
 	CommitTimeout time.Duration
 
 	client         *s3.Client
@@ -34,17 +33,16 @@ type Guard struct {
 
 var _ piton.Guard = (*Guard)(nil)
 
-// New returns a guard of the objects under prefix, which may be empty; a slash is
-// put between it and the rest of each key. It sends nothing: the first use calls
-// [Guard.Check].
+// New returns a guard for the objects under prefix, which may be empty. It sends no request;
+// the first write calls [Guard.Check].
 func New(client *s3.Client, bucket, prefix string) (*Guard, error) {
 	switch {
 	case client == nil:
-		return nil, errors.New("s3guard: the client is nil; want one of s3.NewFromConfig")
+		return nil, errors.New("s3guard: client is nil; create one with s3.NewFromConfig")
 	case bucket == "":
-		return nil, errors.New("s3guard: the name of the bucket is empty")
+		return nil, errors.New("s3guard: bucket name is empty")
 	case len(prefix) > MaxPrefixBytes || !utf8.ValidString(prefix) || strings.HasPrefix(prefix, "/"):
-		return nil, fmt.Errorf("s3guard: the prefix has %d bytes; want at most %d of UTF-8 that do not begin with a slash", len(prefix), MaxPrefixBytes)
+		return nil, fmt.Errorf("s3guard: invalid prefix; want at most %d bytes of UTF-8 without a leading slash", MaxPrefixBytes)
 	}
 	if prefix != "" && !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
@@ -52,8 +50,7 @@ func New(client *s3.Client, bucket, prefix string) (*Guard, error) {
 	return &Guard{client: client, bucket: bucket, prefix: prefix}, nil
 }
 
-// Mark returns the newest fence that the bucket has recorded for lock; ok is
-// false when it was never sealed.
+// Mark returns the high-water mark of lock. ok is false if the lock was never sealed.
 func (g *Guard) Mark(ctx context.Context, lock string) (mark piton.Fence, ok bool, err error) {
 	v, err := g.load(ctx, lock)
 	if err != nil {
@@ -62,19 +59,17 @@ func (g *Guard) Mark(ctx context.Context, lock string) (mark piton.Fence, ok boo
 	return v.mark(), v.exists(), nil
 }
 
-// Seal raises the mark of f.Lock to f. It is nil when the mark is f when it
-// returns, also when it was f before, and a *[piton.StaleError] with the mark when
-// that is newer or another holder's. Anything else is unknown; sealing again with
-// the same fence is safe.
+// Seal raises the high-water mark of f.Lock to f. It returns a [*piton.StaleError] if the mark
+// is newer or has the same token with another holder. After any other error, including
+// cancellation, the seal may still take effect; Seal is idempotent and safe to retry.
 //
-// Seal waits for nobody: a transaction of an earlier holder that is under way
-// cannot commit any more once Seal has returned.
+// Seal does not wait for the transactions of earlier holders. It makes their commits fail.
 func (g *Guard) Seal(ctx context.Context, f piton.Fence) error {
 	if err := validate(f); err != nil {
 		return err
 	}
 	action := fmt.Sprintf("seal of %q with token %d", f.Lock, f.Token)
-	if err := g.ready(ctx); err != nil {
+	if err := g.ensureChecked(ctx); err != nil {
 		return g.explain(ctx, action, err)
 	}
 	var delay backoff
@@ -84,20 +79,20 @@ func (g *Guard) Seal(ctx context.Context, f piton.Fence) error {
 			return g.explain(ctx, action, err)
 		}
 		switch mark := v.mark(); {
-		case mark == f: // perhaps by a PUT of ours whose answer was lost
+		case mark == f: // possibly our own PUT, whose response was lost
 			return nil
 		case mark.Token >= f.Token:
 			return &piton.StaleError{Fence: f, Mark: mark}
 		}
 		next := v.manifest
 		next.Token, next.Holder = f.Token, f.Holder
-		answer, err := g.replace(ctx, v, next)
-		switch answer {
-		case written:
+		result, err := g.replace(ctx, v, next)
+		switch result {
+		case putOK:
 			return nil
-		case outdated: // somebody else got on, so there is no need to wait
+		case putConflict: // another writer made progress, so retry without delay
 			continue
-		case refused:
+		case putRejected:
 			return g.explain(ctx, action, err)
 		}
 		if delay.wait(ctx) != nil {
@@ -106,15 +101,15 @@ func (g *Guard) Seal(ctx context.Context, f piton.Fence) error {
 	}
 }
 
-// ready makes sure that the store has been checked.
-func (g *Guard) ready(ctx context.Context) error {
+// ensureChecked runs Check unless it has already passed.
+func (g *Guard) ensureChecked(ctx context.Context) error {
 	if g.checked.Load() {
 		return nil
 	}
 	return g.Check(ctx)
 }
 
-// validate refuses what a manifest could not keep, before anything is sent.
+// validate rejects a fence that a manifest cannot store.
 func validate(f piton.Fence) error {
 	if err := piton.ValidateLock(f.Lock); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-func TestNewRefusesNonsense(t *testing.T) {
+func TestNewValidatesArguments(t *testing.T) {
 	client, _ := connect("http://127.0.0.1:1")
 	for _, bad := range []struct {
 		client         *s3.Client
@@ -27,7 +27,7 @@ func TestNewRefusesNonsense(t *testing.T) {
 	}
 }
 
-func TestFencesThatNoManifestCanKeepAreRefused(t *testing.T) {
+func TestInvalidFence(t *testing.T) {
 	client, _ := connect("http://127.0.0.1:1") // nothing is sent
 	g, err := s3guard.New(client, "b", "")
 	must(t, err)
@@ -49,7 +49,7 @@ func TestFencesThatNoManifestCanKeepAreRefused(t *testing.T) {
 	}
 }
 
-func TestATransactionIsAllOrNothing(t *testing.T) {
+func TestLongTxIsAtomic(t *testing.T) {
 	p, f, ctx := open(t), fence("invoices/7", 5), t.Context()
 	must(t, p.guard.Seal(ctx, f))
 	must(t, p.guard.Tx(ctx, f, func(ctx context.Context, tx *s3guard.Tx) error {
@@ -98,7 +98,7 @@ func TestATransactionIsAllOrNothing(t *testing.T) {
 }
 
 // A panic and a context that has ended roll back, and leave no objects.
-func TestATransactionThatDoesNotGetToItsCommit(t *testing.T) {
+func TestLongTxRollsBack(t *testing.T) {
 	p, f := open(t), fence("a", 1)
 	must(t, p.guard.Seal(t.Context(), f))
 	func() {
@@ -134,10 +134,10 @@ func TestATransactionThatDoesNotGetToItsCommit(t *testing.T) {
 
 // An old holder is in its transaction when the next one seals. Its commit is refused,
 // and what it uploaded is gone.
-func TestALateCommitIsRefused(t *testing.T) {
+func TestLongLateCommitIsRejected(t *testing.T) {
 	p, ctx := open(t), t.Context()
 	old, young := fence("a", 1), fence("a", 2)
-	other := enter(t, p.endpoint, p.bucket)
+	other := openBucket(t, p.endpoint, p.bucket)
 	must(t, p.guard.Seal(ctx, old), put(ctx, p.guard, old, "x", "1"))
 	err := p.guard.Tx(ctx, old, func(ctx context.Context, tx *s3guard.Tx) error {
 		must(t, tx.Put(ctx, "x", text("late")))
@@ -152,7 +152,7 @@ func TestALateCommitIsRefused(t *testing.T) {
 
 // Other transactions of the holder commit in the middle of one. It commits beside
 // them if they left alone what it has read, and runs again if not.
-func TestTransactionsOfOneHolder(t *testing.T) {
+func TestLongTxConflicts(t *testing.T) {
 	for name, c := range map[string]struct {
 		first func(ctx context.Context, tx *s3guard.Tx) error
 		runs  int
@@ -198,7 +198,7 @@ func TestTransactionsOfOneHolder(t *testing.T) {
 }
 
 // Counting by many of one holder loses nothing.
-func TestManyCountersOfOneHolder(t *testing.T) {
+func TestLongConcurrentIncrements(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f))
 	const writers, rounds = 4, 5
@@ -216,7 +216,7 @@ func TestManyCountersOfOneHolder(t *testing.T) {
 	p.wants(t, "a", "x", "20")
 }
 
-func TestLocksDoNotDisturbEachOther(t *testing.T) {
+func TestLongLocksAreIndependent(t *testing.T) {
 	p, ctx := open(t), t.Context()
 	a, b := fence("a", 7), fence("a/b", 3)
 	must(t, p.guard.Seal(ctx, a), p.guard.Seal(ctx, b))

@@ -15,7 +15,7 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-func TestLaws(t *testing.T) {
+func TestLongConformance(t *testing.T) {
 	server := servertest.SharedS3(t)
 	bucket := server.NewBucket(t)
 	admin, _ := connect(server.Endpoint())
@@ -43,11 +43,11 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-// store is a guard as the laws want to use it: transactions are begun and ended by
+// store is a guard as guardtest uses it: transactions are begun and ended by
 // calls, so that each runs in a goroutine of its own that waits for them.
 type store struct {
 	*s3guard.Guard
-	transport *counted
+	transport *countingTransport
 	running   atomic.Int64
 }
 
@@ -62,7 +62,7 @@ var (
 )
 
 func (s *store) Begin(ctx context.Context, f piton.Fence) (guardtest.Tx, error) {
-	t := &lawTx{commit: make(chan bool, 1), result: make(chan error, 1)}
+	t := &stepTx{commit: make(chan bool, 1), result: make(chan error, 1)}
 	began := make(chan *s3guard.Tx)
 	s.running.Add(1)
 	go func() {
@@ -92,32 +92,32 @@ func (s *store) Begin(ctx context.Context, f piton.Fence) (guardtest.Tx, error) 
 	}
 }
 
-type lawTx struct {
+type stepTx struct {
 	tx     *s3guard.Tx
 	commit chan bool
 	result chan error
 	ended  bool
 }
 
-func (t *lawTx) Read(ctx context.Context, key string) (int64, error) {
+func (t *stepTx) Read(ctx context.Context, key string) (int64, error) {
 	n, err := number(t.tx.Get(ctx, key))
 	return int64(n), err
 }
 
-func (t *lawTx) Write(ctx context.Context, key string, value int64) error {
+func (t *stepTx) Write(ctx context.Context, key string, value int64) error {
 	return t.tx.Put(ctx, key, text(strconv.FormatInt(value, 10)))
 }
 
-func (t *lawTx) Commit(context.Context) error { return t.end(true) }
+func (t *stepTx) Commit(context.Context) error { return t.end(true) }
 
-func (t *lawTx) Rollback(context.Context) error {
+func (t *stepTx) Rollback(context.Context) error {
 	if err := t.end(false); !errors.Is(err, errRollback) {
 		return err
 	}
 	return nil
 }
 
-func (t *lawTx) end(commit bool) error {
+func (t *stepTx) end(commit bool) error {
 	if t.ended {
 		return nil
 	}

@@ -13,34 +13,34 @@ import (
 	"github.com/aws/smithy-go"
 )
 
-// answer is what a store says to a conditional PUT.
-type answer int
+// putResult classifies the response to a conditional PUT.
+type putResult int
 
 const (
-	written    answer = iota
-	outdated          // 412, 404: the object is not, or no longer, the one that was expected
-	busy              // 409 and the like: not carried out, because of others; to be sent again
-	refused           // not carried out, and not worth sending again
-	unanswered        // carried out or not, or it may still arrive
+	putOK        putResult = iota
+	putConflict            // 412 or 404: the condition is false
+	putRetryable           // not applied, for example 409; worth retrying
+	putRejected            // not applied; retrying will not help
+	putUnknown             // may have been applied, or may still arrive
 )
 
-func answerOf(err error) answer {
+func classifyPut(err error) putResult {
 	status := statusOf(err)
 	switch {
-	case status == http.StatusPreconditionFailed, missing(err):
-		return outdated
+	case status == http.StatusPreconditionFailed, isNotFound(err):
+		return putConflict
 	case status == http.StatusConflict:
-		return busy
+		return putRetryable
 	case status >= 400 && status < 500:
 		if retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool() {
-			return busy
+			return putRetryable
 		}
-		return refused
+		return putRejected
 	}
-	return unanswered
+	return putUnknown
 }
 
-// statusOf is the HTTP status that the store answered with, 0 without an answer.
+// statusOf returns the HTTP status of err, or 0 if there was no response.
 func statusOf(err error) int {
 	var response *awshttp.ResponseError
 	if errors.As(err, &response) {
@@ -57,13 +57,12 @@ func codeOf(err error) string {
 	return ""
 }
 
-// missing tells whether there is no such object, in a bucket that is there.
-func missing(err error) bool {
+// isNotFound reports whether the bucket exists but the object does not.
+func isNotFound(err error) bool {
 	return statusOf(err) == http.StatusNotFound && codeOf(err) != "NoSuchBucket"
 }
 
-// explain adds why the context ended, and what to do about the errors that a fresh
-// installation meets.
+// explain wraps err with the action, the cancellation cause and advice on common setup errors.
 func (g *Guard) explain(ctx context.Context, action string, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w (%w)", err, cause)
@@ -72,12 +71,12 @@ func (g *Guard) explain(ctx context.Context, action string, err error) error {
 	case codeOf(err) == "NoSuchBucket":
 		return fmt.Errorf("s3guard: %s: %s has no bucket %q: %w", action, g.store(), g.bucket, err)
 	case codeOf(err) == "AccessDenied":
-		return fmt.Errorf("s3guard: %s: access to bucket %q is denied; s3:GetObject, s3:PutObject and s3:DeleteObject on %s* are needed, and s3:ListBucket, without which a missing object is denied, too: %w", action, g.bucket, g.prefix, err)
+		return fmt.Errorf("s3guard: %s: access to bucket %q denied; grant s3:ListBucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on %s*: %w", action, g.bucket, g.prefix, err)
 	}
 	return fmt.Errorf("s3guard: %s: %w", action, err)
 }
 
-// store names the store for people.
+// store describes the endpoint for error messages.
 func (g *Guard) store() string {
 	o := g.client.Options()
 	if o.BaseEndpoint != nil {
@@ -86,7 +85,7 @@ func (g *Guard) store() string {
 	return "the S3 store of region " + o.Region
 }
 
-// backoff waits between two tries, longer each time, up to a second.
+// backoff is an exponential delay with jitter, capped at one second.
 type backoff struct{ last time.Duration }
 
 func (b *backoff) wait(ctx context.Context) error {

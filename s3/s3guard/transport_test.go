@@ -13,15 +13,15 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-// wire is a transport that does something else with one PUT of a manifest, and
-// changes the answers to reads.
-type wire struct {
+// hookTransport is a transport that does something else with one PUT of a manifest, and
+// changes the responses to reads.
+type hookTransport struct {
 	http.RoundTripper
 	hook  func(send func() (*http.Response, error)) (*http.Response, error) // once
 	reads func(*http.Response)
 }
 
-func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w *hookTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if hook := w.hook; hook != nil && r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/manifest/") {
 		w.hook = nil
 		return hook(func() (*http.Response, error) { return w.RoundTripper.RoundTrip(r) })
@@ -33,11 +33,11 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// rewire puts a wire under a guard of its own. It serves one request at a time.
-func rewire(tb testing.TB, p *place) (*place, *wire) {
+// withHook puts a hookTransport under a guard of its own. It serves one request at a time.
+func withHook(tb testing.TB, p *testBucket) (*testBucket, *hookTransport) {
 	tb.Helper()
-	other := enter(tb, p.endpoint, p.bucket)
-	w := &wire{RoundTripper: other.transport.RoundTripper}
+	other := openBucket(tb, p.endpoint, p.bucket)
+	w := &hookTransport{RoundTripper: other.transport.RoundTripper}
 	other.transport.RoundTripper = w
 	tb.Cleanup(func() { other.transport.RoundTripper = w.RoundTripper })
 	return other, w
@@ -45,14 +45,14 @@ func rewire(tb testing.TB, p *place) (*place, *wire) {
 
 var errLost = errors.New("the answer is lost")
 
-// The answer to a commit is lost, and a successor has sealed before the old holder
+// The response to a commit is lost, and a successor has sealed before the old holder
 // looks. What the old holder is told is what the successor sees.
-func TestALostCommitIsOvertaken(t *testing.T) {
+func TestLongSealAfterLostCommit(t *testing.T) {
 	for name, arrives := range map[string]bool{"after it arrived": true, "before it arrived": false} {
 		t.Run(name, func(t *testing.T) {
 			p, ctx := open(t), t.Context()
 			old, young := fence("a", 1), fence("a", 2)
-			q, w := rewire(t, p)
+			q, w := withHook(t, p)
 			must(t, p.guard.Seal(ctx, old), put(ctx, q.guard, old, "x", "before"))
 			w.hook = func(send func() (*http.Response, error)) (*http.Response, error) {
 				if arrives {
@@ -95,7 +95,7 @@ func reply(status int, code string) *http.Response {
 }
 
 // Answers that mean "again" are tried again, those that mean "no" are not.
-func TestAnswersToTheCommit(t *testing.T) {
+func TestLongCommitResponses(t *testing.T) {
 	for code, c := range map[string]struct {
 		status  int
 		commits bool
@@ -107,7 +107,7 @@ func TestAnswersToTheCommit(t *testing.T) {
 	} {
 		t.Run(code, func(t *testing.T) {
 			p, f, ctx := open(t), fence("a", 2), t.Context()
-			q, w := rewire(t, p)
+			q, w := withHook(t, p)
 			must(t, q.guard.Check(ctx))
 			hook := func(func() (*http.Response, error)) (*http.Response, error) { return reply(c.status, code), nil }
 			w.hook = hook
@@ -135,7 +135,7 @@ func TestAnswersToTheCommit(t *testing.T) {
 
 // More commits of others than a manifest remembers make a refused commit unknown,
 // unless the transaction has looked again just before.
-func TestACommitThatTheManifestForgot(t *testing.T) {
+func TestLongCommitBeyondHistory(t *testing.T) {
 	for name, looks := range map[string]bool{"looks again": true, "does not look": false} {
 		t.Run(name, func(t *testing.T) {
 			if looks {
@@ -170,9 +170,9 @@ func TestACommitThatTheManifestForgot(t *testing.T) {
 }
 
 // The lease ends while the commit is under way, which is not cancelled by it.
-func TestACommitOutlivesItsContext(t *testing.T) {
+func TestLongCommitIgnoresCancellation(t *testing.T) {
 	p, f := open(t), fence("a", 1)
-	q, w := rewire(t, p)
+	q, w := withHook(t, p)
 	must(t, p.guard.Seal(t.Context(), f))
 	ctx, cancel := context.WithCancel(t.Context())
 	w.hook = func(func() (*http.Response, error)) (*http.Response, error) {
@@ -183,11 +183,11 @@ func TestACommitOutlivesItsContext(t *testing.T) {
 	p.wants(t, "a", "x", "1")
 }
 
-// An answer that breaks off in its body is asked for again.
-func TestAReadThatBreaksOff(t *testing.T) {
+// A response that breaks off in its body is asked for again.
+func TestLongTruncatedReadIsRetried(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "123456"))
-	q, w := rewire(t, p)
+	q, w := withHook(t, p)
 	reads := 0
 	w.reads = func(answer *http.Response) {
 		if reads++; reads%2 == 1 {
@@ -206,7 +206,7 @@ func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
 // What is in the place of a manifest, but is not that of the lock, is neither a mark
 // nor none.
-func TestManifestsOfOthersAreRefused(t *testing.T) {
+func TestLongForeignManifestIsRejected(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	for _, content := range []string{"", "{}", "no JSON", `{"piton":2,"lock":"a","token":1,"holder":"h"}`, `{"piton":1,"lock":"b","token":1,"holder":"h"}`, `{"piton":1,"lock":"a"}`} {
 		must(t, p.upload(ctx, "app/manifest/a", content))
