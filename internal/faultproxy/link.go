@@ -11,7 +11,7 @@ import (
 
 const bufferSize = 32 << 10
 
-// link is one client's connection and the one to the server that belongs to it.
+// link pairs a client connection with its server connection.
 type link struct {
 	proxy *Proxy
 	pipes [2]*pipe      // by Direction
@@ -30,7 +30,7 @@ func newLink(p *Proxy, client *net.TCPConn) *link {
 	return l
 }
 
-// run passes bytes until both directions have ended or the link is closed.
+// run forwards data until both directions have ended or the link is closed.
 func (l *link) run() {
 	defer l.close()
 	var running sync.WaitGroup
@@ -47,8 +47,8 @@ func (l *link) run() {
 	l.pipes[ToClient].write(client)
 }
 
-// dial connects to the server, as soon as packets would come there. It returns
-// nil when the server refuses or the link is closed.
+// dial waits until the path to the server is open and connects. It returns nil if that fails
+// or the link is closed.
 func (l *link) dial() *net.TCPConn {
 	for l.proxy.mode(ToServer).blocks() {
 		select {
@@ -57,14 +57,14 @@ func (l *link) dial() *net.TCPConn {
 			return nil
 		}
 	}
-	conn, err := (&net.Dialer{}).DialContext(l.proxy.ctx, "tcp", l.proxy.follows())
+	conn, err := (&net.Dialer{}).DialContext(l.proxy.ctx, "tcp", l.proxy.currentTarget())
 	if err != nil {
 		return nil
 	}
 	server := conn.(*net.TCPConn)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed { // by a reset; nothing else closes a link that has no server yet
+	if l.closed { // reset while dialing
 		abort(server)
 		return nil
 	}
@@ -72,7 +72,7 @@ func (l *link) dial() *net.TCPConn {
 	return server
 }
 
-// reset closes both connections in such a way that their other ends get a reset.
+// reset closes both connections with a TCP RST.
 func (l *link) reset() {
 	l.mu.Lock()
 	for _, conn := range l.conns {
@@ -82,7 +82,7 @@ func (l *link) reset() {
 	l.close()
 }
 
-// abort closes a connection in such a way that its other end gets a reset.
+// abort closes conn with a TCP RST.
 func abort(conn *net.TCPConn) {
 	_ = conn.SetLinger(0) // fails on a connection that has ended already
 	_ = conn.Close()
@@ -97,61 +97,60 @@ func (l *link) close() {
 	l.closed = true
 	close(l.done)
 	for _, conn := range l.conns {
-		_ = conn.Close() // whatever it says, it is closed
+		_ = conn.Close()
 	}
 }
 
-// pipe is one direction of a link. One goroutine reads into the queue, another
-// writes what the mode lets out.
+// pipe is one direction of a link. One goroutine fills the queue and another drains it as the
+// mode allows.
 type pipe struct {
 	link *link
 	dir  Direction
-	wake chan struct{} // something has changed for the writer
+	wake chan struct{} // signals a change of the queue or the mode
 
-	queue []parcel // under the proxy's lock
+	queue []segment // guarded by Proxy.mu
 }
 
-// parcel is some bytes, or the end of the stream.
-type parcel struct {
+// segment is a chunk of data or the end of the stream.
+type segment struct {
 	data []byte
-	due  time.Time // delivered not before
+	due  time.Time // earliest delivery
 	end  end
 }
 
 type end int
 
 const (
-	goesOn   end = iota
-	finished     // orderly: a FIN
-	broken       // by a reset
+	endNone end = iota
+	endFIN
+	endRST
 )
 
-// blocks tells whether nothing gets through.
+// blocks reports whether m stops all delivery.
 func (m Mode) blocks() bool { return m.kind == hole || m.kind == drop }
 
 func (p *pipe) read(from *net.TCPConn) {
 	buffer := make([]byte, bufferSize)
 	for {
 		n, err := from.Read(buffer)
-		if n > 0 && !p.take(buffer[:n]) {
+		if n > 0 && !p.receive(buffer[:n]) {
 			return
 		}
 		if errors.Is(err, io.EOF) {
-			p.finish(finished)
+			p.finish(endFIN)
 			return
 		}
 		if err != nil {
-			p.finish(broken)
+			p.finish(endRST)
 			return
 		}
 	}
 }
 
-// take does with arrived bytes what the mode says. It returns false when the
-// link is no more.
-func (p *pipe) take(data []byte) bool {
+// receive applies the current mode to data. It returns false if it reset the link.
+func (p *pipe) receive(data []byte) bool {
 	proxy := p.link.proxy
-	proxy.arrived(p.dir, data)
+	proxy.callHook(p.dir, data)
 	proxy.mu.Lock()
 	defer proxy.mu.Unlock()
 	switch mode := proxy.modes[p.dir]; mode.kind {
@@ -160,7 +159,7 @@ func (p *pipe) take(data []byte) bool {
 		p.link.reset()
 		return false
 	default:
-		p.put(parcel{data: bytes.Clone(data), due: time.Now().Add(mode.delay)})
+		p.enqueue(segment{data: bytes.Clone(data), due: time.Now().Add(mode.delay)})
 	}
 	return true
 }
@@ -169,18 +168,17 @@ func (p *pipe) take(data []byte) bool {
 func (p *pipe) finish(end end) {
 	p.link.proxy.mu.Lock()
 	defer p.link.proxy.mu.Unlock()
-	p.put(parcel{end: end})
+	p.enqueue(segment{end: end})
 }
 
-// put needs the proxy's lock.
-func (p *pipe) put(last parcel) {
+// enqueue requires Proxy.mu.
+func (p *pipe) enqueue(last segment) {
 	p.queue = append(p.queue, last)
 	p.wakeUp()
 }
 
-// forget drops the queued bytes, not the end of the stream. It needs the proxy's
-// lock.
-func (p *pipe) forget() {
+// dropQueued discards queued data but keeps the end of the stream. It requires Proxy.mu.
+func (p *pipe) dropQueued() {
 	for i := range p.queue {
 		p.queue[i].data = nil
 	}
@@ -189,12 +187,12 @@ func (p *pipe) forget() {
 func (p *pipe) wakeUp() {
 	select {
 	case p.wake <- struct{}{}:
-	default: // it will look anyway
+	default: // a wake-up is already pending
 	}
 }
 
-// write delivers the queue to one end. When that end has gone, the rest is taken
-// and thrown away; the other direction tells the sender.
+// write drains the queue into to. After a write error it discards the rest; the sender learns
+// of the failure through the opposite pipe.
 func (p *pipe) write(to *net.TCPConn) {
 	gone := false
 	for {
@@ -203,26 +201,25 @@ func (p *pipe) write(to *net.TCPConn) {
 			return
 		}
 		switch next.end {
-		case goesOn:
+		case endNone:
 			if !gone && len(next.data) > 0 {
 				_, err := to.Write(next.data)
 				gone = err != nil
 			}
-		case finished:
-			_ = to.CloseWrite() // fails when it has gone
+		case endFIN:
+			_ = to.CloseWrite() // the peer may have closed already
 			return
-		case broken:
+		case endRST:
 			abort(to)
 			return
 		}
 	}
 }
 
-// next waits for the next parcel that may be delivered. It returns false when the
-// link is closed.
-func (p *pipe) next() (parcel, bool) {
+// next waits for a deliverable segment. It returns false if the link is closed.
+func (p *pipe) next() (segment, bool) {
 	for {
-		first, wait := p.look()
+		first, wait := p.dequeue()
 		if first != nil {
 			return *first, true
 		}
@@ -232,20 +229,19 @@ func (p *pipe) next() (parcel, bool) {
 		case <-timer.C:
 		case <-p.link.done:
 			timer.Stop()
-			return parcel{}, false
+			return segment{}, false
 		}
 		timer.Stop()
 	}
 }
 
-// look takes the first parcel if it may be delivered now. Else it tells how long
-// to wait for it, unless something changes.
-func (p *pipe) look() (first *parcel, wait time.Duration) {
-	const forChange = time.Hour
+// dequeue removes the first segment if it is due, and otherwise returns how long to wait.
+func (p *pipe) dequeue() (first *segment, wait time.Duration) {
+	const untilWoken = time.Hour
 	p.link.proxy.mu.Lock()
 	defer p.link.proxy.mu.Unlock()
 	if len(p.queue) == 0 || p.link.proxy.modes[p.dir].blocks() {
-		return nil, forChange
+		return nil, untilWoken
 	}
 	if wait = time.Until(p.queue[0].due); wait > 0 {
 		return nil, wait

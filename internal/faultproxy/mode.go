@@ -12,7 +12,7 @@ type Direction int
 // The two directions.
 const (
 	ToServer Direction = iota // requests
-	ToClient                  // answers
+	ToClient                  // responses
 )
 
 // String is "to server" or "to client".
@@ -27,8 +27,7 @@ func (d Direction) String() string {
 	}
 }
 
-// Mode is what happens to the bytes of one direction. Modes are compared by ==;
-// the zero Mode is [Pass].
+// Mode determines what happens to the data in one direction. The zero Mode is [Pass].
 type Mode struct {
 	kind  kind
 	delay time.Duration
@@ -45,21 +44,17 @@ const (
 )
 
 var (
-	// Pass delivers bytes as they come.
+	// Pass forwards data unchanged.
 	Pass = Mode{}
-	// Hole holds bytes back and delivers them, late, once the mode is another one,
-	// even when their sender has closed the connection meanwhile.
+	// Hole buffers data until the mode changes, even if the sender closes the connection.
 	Hole = Mode{kind: hole}
-	// Drop lets bytes vanish, also those that are delayed or held back when it is
-	// set. The connection stays, with bytes missing in its stream.
+	// Drop discards data, including what is buffered. The connection stays open.
 	Drop = Mode{kind: drop}
-	// Reset resets a connection at both ends when bytes arrive in the direction;
-	// they are not delivered.
+	// Reset discards the next data and resets its connection at both ends.
 	Reset = Mode{kind: reset}
 )
 
-// Delay delivers bytes in order, each d after it has come; it does not limit how
-// many are on the way. A d of 0 or less is no delay, [Pass].
+// Delay adds d of latency, preserving order and bandwidth. If d <= 0 it returns [Pass].
 func Delay(d time.Duration) Mode {
 	if d <= 0 {
 		return Pass
@@ -67,8 +62,7 @@ func Delay(d time.Duration) Mode {
 	return Mode{delay, d}
 }
 
-// String is the text of which [ParseMode] makes the mode again: "pass", "hole",
-// "drop", "reset" or "delay 20ms".
+// String returns "pass", "hole", "drop", "reset" or, for example, "delay 20ms".
 func (m Mode) String() string {
 	switch m.kind {
 	case pass:
@@ -84,7 +78,7 @@ func (m Mode) String() string {
 	}
 }
 
-// ParseMode returns the mode that the text describes; see [Mode.String].
+// ParseMode is the inverse of [Mode.String].
 func ParseMode(text string) (Mode, error) {
 	for _, mode := range []Mode{Pass, Hole, Drop, Reset} {
 		if text == mode.String() {

@@ -1,10 +1,9 @@
-// Package faultproxy is a TCP proxy on the loopback interface that breaks the
-// connection between a client and a server the way networks do, each direction
-// by itself, without privileges.
+// Package faultproxy is a loopback TCP proxy that injects network faults, separately for each
+// direction. It needs no privileges.
 //
 //	proxy := faultproxy.Start(t, server.Addr())
 //	client := dial(proxy.Addr())
-//	proxy.Set(faultproxy.ToClient, faultproxy.Drop) // carried out, but the answer is lost
+//	proxy.Set(faultproxy.ToClient, faultproxy.Drop) // requests arrive, responses are lost
 //
 // [Proxy.OnData] sets a fault at an exact message:
 //
@@ -14,18 +13,8 @@
 //		}
 //	})
 //
-// What the modes do:
-//
-//	pass      bytes are delivered as they come
-//	delay D   bytes are delivered D later, in order
-//	hole      bytes are held back and delivered late, when the mode changes
-//	drop      bytes vanish
-//	reset     bytes vanish, and with them the connection at both ends
-//
-// While ToServer is hole or drop, the ends of connections are held back too, and
-// new connections are accepted but reach the server only after the mode has
-// changed, so clients meet silence and no refusal. A server that refuses a
-// connection resets the client's.
+// While ToServer is [Hole] or [Drop], new connections and closes reach the server only after
+// the mode changes, so clients see a timeout rather than a refusal.
 package faultproxy
 
 import (
@@ -35,22 +24,21 @@ import (
 	"sync"
 )
 
-// Proxy passes connections to a target until it is told otherwise. All methods
-// may be called from several goroutines.
+// Proxy forwards connections to a target. It is safe for concurrent use.
 type Proxy struct {
 	listener net.Listener
-	ctx      context.Context // of dialing; ends with the proxy
+	ctx      context.Context // cancels dials when the proxy closes
 	cancel   context.CancelFunc
-	forget   func() bool // stops waiting for the end of the caller's context
+	unwatch  func() bool // detaches from the caller's context
 	running  sync.WaitGroup
 
-	mu     sync.Mutex // of the queues of the links too
+	mu     sync.Mutex // also guards the queues of all links
 	target string
 	closed bool
 	modes  [2]Mode // by Direction
 	links  map[*link]struct{}
 
-	hookMu sync.Mutex // its holder may take mu, not the other way round
+	hookMu sync.Mutex // acquired before mu
 	hook   func(Direction, []byte)
 }
 
@@ -67,7 +55,7 @@ func New(ctx context.Context, target string) (*Proxy, error) {
 	p := &Proxy{target: target, listener: listener, links: map[*link]struct{}{}}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	p.running.Go(p.accept)
-	p.forget = context.AfterFunc(ctx, p.shut)
+	p.unwatch = context.AfterFunc(ctx, p.shut)
 	return p, nil
 }
 
@@ -94,30 +82,28 @@ func Start(tb TB, target string) *Proxy {
 // Addr is the proxy's host:port.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 
-// Set sets the mode of one direction for all present and future connections. It
-// concerns bytes that arrive at the proxy from now on; those on the way in mode
-// delay come as planned, unless the new mode is [Hole] or [Drop].
+// Set sets the mode of one direction for current and future connections. Data that is already
+// delayed keeps its schedule unless the new mode is [Hole] or [Drop].
 func (p *Proxy) Set(dir Direction, mode Mode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.modes[dir] = mode
 	for l := range p.links {
 		if mode.kind == drop {
-			l.pipes[dir].forget()
+			l.pipes[dir].dropQueued()
 		}
 		l.pipes[dir].wakeUp()
 	}
 }
 
-// Follow makes the target another one, a host:port, for new connections. Present ones
-// stay; see [Proxy.ResetAll].
+// Follow sends new connections to another host:port. Existing ones are unaffected.
 func (p *Proxy) Follow(target string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.target = target
 }
 
-func (p *Proxy) follows() string {
+func (p *Proxy) currentTarget() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.target
@@ -129,14 +115,13 @@ func (p *Proxy) Cut() {
 	p.Set(ToClient, Drop)
 }
 
-// Heal sets both directions to [Pass]. What a hole has held back is delivered now.
+// Heal sets both directions to [Pass], which delivers buffered data.
 func (p *Proxy) Heal() {
 	p.Set(ToServer, Pass)
 	p.Set(ToClient, Pass)
 }
 
-// ResetAll resets all present connections at both ends, and with them what was
-// delayed or held back. The modes stay.
+// ResetAll resets all current connections and discards their buffers. The modes are unchanged.
 func (p *Proxy) ResetAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,21 +130,18 @@ func (p *Proxy) ResetAll() {
 	}
 }
 
-// OnData sets a function that is called with all bytes as they arrive, before
-// the mode of their direction is looked at, so that it may still set the fault
-// that these bytes meet. Its calls come one at a time; data is what one read of
-// the connection returned, which may be several messages or part of one, and is
-// valid during the call only. The function must call neither OnData nor Close.
-// A nil function ends the calls.
+// OnData sets a hook that sees data before the mode applies, so it can inject a fault at a
+// specific message. Calls are serialized. data is the result of one read, not necessarily one
+// message, and is valid only during the call. f must not call OnData or Close; nil removes it.
 func (p *Proxy) OnData(f func(dir Direction, data []byte)) {
 	p.hookMu.Lock()
 	defer p.hookMu.Unlock()
 	p.hook = f
 }
 
-// Close resets all connections and returns when nothing of the proxy runs any more.
+// Close resets all connections and waits for the proxy's goroutines to exit.
 func (p *Proxy) Close() {
-	p.forget()
+	p.unwatch()
 	p.shut()
 	p.running.Wait()
 }
@@ -173,7 +155,7 @@ func (p *Proxy) shut() {
 	}
 	p.closed = true
 	p.cancel()
-	_ = p.listener.Close() // there is nothing else to do about it
+	_ = p.listener.Close()
 	for l := range p.links {
 		l.reset()
 	}
@@ -216,7 +198,7 @@ func (p *Proxy) mode(dir Direction) Mode {
 	return p.modes[dir]
 }
 
-func (p *Proxy) arrived(dir Direction, data []byte) {
+func (p *Proxy) callHook(dir Direction, data []byte) {
 	p.hookMu.Lock()
 	defer p.hookMu.Unlock()
 	if p.hook != nil {

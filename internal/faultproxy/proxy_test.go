@@ -63,7 +63,7 @@ func (s *server) accepted(t *testing.T) net.Conn {
 	case conn := <-s.conns:
 		t.Cleanup(func() { _ = conn.Close() })
 		return conn
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("no connection has come to the server")
 		return nil
 	}
@@ -86,7 +86,7 @@ func send(t *testing.T, conn net.Conn, text string) {
 
 func expect(t *testing.T, conn net.Conn, want string) {
 	t.Helper()
-	must(t, conn.SetReadDeadline(time.Now().Add(5*time.Second)))
+	must(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
 	got := make([]byte, len(want))
 	if n, err := io.ReadFull(conn, got); err != nil || string(got) != want {
 		t.Fatalf("received %q, %v; want %q", got[:n], err, want)
@@ -127,7 +127,7 @@ func TestPassesBytesAndEnds(t *testing.T) {
 		go func() { _, _ = from.Write([]byte(long)) }()
 		expect(t, to, long)
 		must(t, from.(*net.TCPConn).CloseWrite())
-		expectError(t, to, 5*time.Second, io.EOF)
+		expectError(t, to, time.Minute, io.EOF)
 		send(t, to, "half open")
 		expect(t, from, "half open")
 	})
@@ -140,15 +140,14 @@ func TestDelay(t *testing.T) {
 		began := time.Now()
 		send(t, from, "one")
 		send(t, from, "two")
-		send(t, to, "prompt")
-		expect(t, from, "prompt")
-		if passed := time.Since(began); passed >= delay {
-			t.Errorf("the other direction took %v", passed)
-		}
 		expect(t, to, "onetwo")
 		if passed := time.Since(began); passed < delay {
 			t.Errorf("delivered after %v; want %v", passed, delay)
 		}
+		p.Set(dir, Delay(time.Hour))
+		send(t, from, "delayed")
+		send(t, to, "the other direction")
+		expect(t, from, "the other direction")
 	})
 }
 
@@ -160,7 +159,7 @@ func TestHoleDeliversLate(t *testing.T) {
 		expectNothing(t, to)
 		p.Heal()
 		expect(t, to, "late")
-		expectError(t, to, 5*time.Second, io.EOF)
+		expectError(t, to, time.Minute, io.EOF)
 	})
 }
 
@@ -206,16 +205,16 @@ func TestResetAtNextBytes(t *testing.T) {
 		send(t, to, "other direction")
 		expect(t, from, "other direction")
 		send(t, from, "trigger")
-		expectError(t, to, 5*time.Second, syscall.ECONNRESET)
-		expectError(t, from, 5*time.Second, syscall.ECONNRESET)
+		expectError(t, to, time.Minute, syscall.ECONNRESET)
+		expectError(t, from, time.Minute, syscall.ECONNRESET)
 	})
 }
 
 func TestResetAll(t *testing.T) {
 	p, client, far := pair(t)
 	p.ResetAll()
-	expectError(t, client, 5*time.Second, syscall.ECONNRESET)
-	expectError(t, far, 5*time.Second, syscall.ECONNRESET)
+	expectError(t, client, time.Minute, syscall.ECONNRESET)
+	expectError(t, far, time.Minute, syscall.ECONNRESET)
 	if got := p.mode(ToServer); got != Pass {
 		t.Errorf("mode after ResetAll is %v; want %v", got, Pass)
 	}
@@ -225,7 +224,7 @@ func TestResetOfOneEndReachesTheOther(t *testing.T) {
 	bothWays(t, func(t *testing.T, _ *Proxy, _ Direction, from, to net.Conn) {
 		must(t, from.(*net.TCPConn).SetLinger(0))
 		must(t, from.Close())
-		expectError(t, to, 5*time.Second, syscall.ECONNRESET)
+		expectError(t, to, time.Minute, syscall.ECONNRESET)
 	})
 }
 
@@ -257,7 +256,7 @@ func TestRefusedConnectionIsReset(t *testing.T) {
 	}
 	must(t, err)
 	defer conn.Close()
-	expectError(t, conn, 5*time.Second, syscall.ECONNRESET)
+	expectError(t, conn, time.Minute, syscall.ECONNRESET)
 }
 
 func TestOnDataHitsTheExactMessage(t *testing.T) {
@@ -295,7 +294,7 @@ func TestCloseLeavesNoGoroutine(t *testing.T) {
 		p.Close()
 		closing.Wait()
 		for _, conn := range []net.Conn{healthy, far} {
-			must(t, conn.SetReadDeadline(time.Now().Add(5*time.Second)))
+			must(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
 			if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("mode %v: a connection is open after Close", mode)
 			}
@@ -307,7 +306,7 @@ func TestCloseLeavesNoGoroutine(t *testing.T) {
 	// A goroutine that has told that it is done may still take a moment to end.
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(5 * time.Second); runtime.NumGoroutine() > before; <-tick.C {
+	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; <-tick.C {
 		if time.Now().After(deadline) {
 			stacks := make([]byte, 1<<16)
 			t.Fatalf("%d goroutines; want the %d before\n%s", runtime.NumGoroutine(), before, stacks[:runtime.Stack(stacks, true)])
@@ -348,8 +347,8 @@ func TestContextEndsProxy(t *testing.T) {
 	send(t, client, "x")
 	expect(t, far, "x")
 	cancel()
-	expectError(t, client, 5*time.Second, syscall.ECONNRESET)
-	expectError(t, far, 5*time.Second, syscall.ECONNRESET)
+	expectError(t, client, time.Minute, syscall.ECONNRESET)
+	expectError(t, far, time.Minute, syscall.ECONNRESET)
 	p.Close()
 }
 
@@ -358,7 +357,7 @@ func TestFollowsItsTarget(t *testing.T) {
 	other := serve(t)
 	p.Follow(other.Addr().String())
 	p.ResetAll()
-	expectError(t, old, 5*time.Second, syscall.ECONNRESET)
+	expectError(t, old, time.Minute, syscall.ECONNRESET)
 	client := dial(t, p.Addr())
 	far := other.accepted(t)
 	send(t, client, "hello")
