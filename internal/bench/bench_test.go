@@ -17,7 +17,7 @@ var (
 	write  = flag.Bool("write", false, "write the tables into docs/benchmarks.md")
 )
 
-// quick says that nothing is to be measured, only to be seen to work.
+// quick reports whether this is a smoke test rather than a measurement.
 func quick() bool { return *rounds == 1 }
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
@@ -38,7 +38,7 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// freeLocks is the table of locks that are taken and given back one after the other,
+// freeLocks is the table of locks that are acquired and released one after the other,
 // against the first variant.
 func freeLocks(t *testing.T, variants []variant) string {
 	t.Helper()

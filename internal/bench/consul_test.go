@@ -20,7 +20,7 @@ func consulClient(t *testing.T, addr string) *api.Client {
 }
 
 // Free locks in one Consul, and locks that two want.
-func TestConsul(t *testing.T) {
+func TestLongConsul(t *testing.T) {
 	addr := servertest.StartConsul(t).Addr()
 	c := consulClient(t, addr)
 	co, err := consullock.New(c)
@@ -53,18 +53,18 @@ func TestConsul(t *testing.T) {
 		return m.Unlock()
 	}
 	variants := []variant{
-		{"floor: a session, acquire, destroy", func(_ context.Context, w int) error {
+		{"baseline: a session, acquire, destroy", func(_ context.Context, w int) error {
 			id, err := newSession()
 			if err != nil {
 				return err
 			}
-			if err := acquire(name("floor", w), id); err != nil {
+			if err := acquire(name("baseline", w), id); err != nil {
 				return err
 			}
 			_, err = c.Session().Destroy(id, nil)
 			return err
 		}},
-		{"acquire, release in a session that is there", func(_ context.Context, w int) error {
+		{"acquire, release in an existing session", func(_ context.Context, w int) error {
 			if err := acquire(name("kv", w), shared); err != nil {
 				return err
 			}
@@ -96,5 +96,5 @@ func TestConsul(t *testing.T) {
 				return m.Unlock, err
 			}
 		}},
-	}, manies()[:2], nil))
+	}, contenderCounts()[:2], nil))
 }

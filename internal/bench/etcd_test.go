@@ -27,7 +27,7 @@ func session(t *testing.T, c *clientv3.Client) *concurrency.Session {
 }
 
 // Free locks in one etcd, and locks that two want.
-func TestEtcd(t *testing.T) {
+func TestLongEtcd(t *testing.T) {
 	addr := servertest.StartEtcd(t).Endpoint()
 	c := etcdClient(t, addr)
 	co, err := etcdlock.New(c)
@@ -39,10 +39,10 @@ func TestEtcd(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if _, err := c.Put(ctx, name("floor", w), "me", clientv3.WithLease(lease.ID)); err != nil {
+		if _, err := c.Put(ctx, name("baseline", w), "me", clientv3.WithLease(lease.ID)); err != nil {
 			return err
 		}
-		if _, err := c.Delete(ctx, name("floor", w)); err != nil {
+		if _, err := c.Delete(ctx, name("baseline", w)); err != nil {
 			return err
 		}
 		_, err = c.Revoke(ctx, lease.ID)
@@ -56,8 +56,8 @@ func TestEtcd(t *testing.T) {
 		return m.Unlock(ctx)
 	}
 	variants := []variant{
-		{"floor: a lease, put, delete, revoke", writes},
-		{"put, delete under a lease that is there", func(ctx context.Context, w int) error {
+		{"baseline: a lease, put, delete, revoke", writes},
+		{"put, delete under an existing lease", func(ctx context.Context, w int) error {
 			if _, err := c.Put(ctx, name("put", w), "me", clientv3.WithLease(shared.Lease())); err != nil {
 				return err
 			}
@@ -91,5 +91,5 @@ func TestEtcd(t *testing.T) {
 				return func() error { return m.Unlock(context.WithoutCancel(ctx)) }, m.Lock(ctx)
 			}
 		}},
-	}, manies()[:2], nil))
+	}, contenderCounts()[:2], nil))
 }

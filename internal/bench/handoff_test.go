@@ -41,7 +41,7 @@ func contending() time.Duration {
 type handOff struct {
 	median   time.Duration // from the beginning of a release to the next one's having the lock; 0: never
 	requests float64       // that the server has got for each
-	unmet    int           // contenders who never had it
+	starved  int           // contenders who never had it
 }
 
 // run lets them contend until the time is over and the lock was handed over at least once,
@@ -111,7 +111,7 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 		if strings.HasPrefix(c.name, "**piton**") {
 			t.Errorf("%s: nothing was handed over", c.name)
 		}
-		return handOff{unmet: many}
+		return handOff{starved: many}
 	}
 	if after == 0 { // the time was over before
 		after = sent()
@@ -119,7 +119,7 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 	h := handOff{requests: float64(after-before) / float64(len(gaps))}
 	for _, ok := range served {
 		if !ok {
-			h.unmet++
+			h.starved++
 		}
 	}
 	slices.Sort(gaps)
@@ -129,25 +129,25 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 
 // handOffs is the table of several contenders. sent counts the requests that the server has
 // got; nil: it cannot be asked.
-func handOffs(t *testing.T, variants []contenders, manies []int, sent func() int) string {
+func handOffs(t *testing.T, variants []contenders, contenderCounts []int, sent func() int) string {
 	counts := sent != nil
 	if !counts {
 		sent = func() int { return 0 }
 	}
 	head := "lock held for 20 ms"
-	for _, many := range manies {
-		head += fmt.Sprintf(" | hand-off in ms, %d contending", many)
+	for _, many := range contenderCounts {
+		head += fmt.Sprintf(" | ms, %d contending", many)
 		if counts {
 			head += " | requests"
 		}
-		head += " | never served"
+		head += " | starved"
 	}
 	var rows [][]string
 	for _, v := range variants {
 		row := []string{v.name}
-		for _, many := range manies {
+		for _, many := range contenderCounts {
 			var medians, requests []float64
-			unmet := 0
+			starved := 0
 			for round := range min(*rounds, 3) {
 				var h handOff
 				t.Run(fmt.Sprintf("%s %d %d", v.name, many, round), func(t *testing.T) { // which closes its clients
@@ -156,13 +156,13 @@ func handOffs(t *testing.T, variants []contenders, manies []int, sent func() int
 				if h.median > 0 {
 					medians, requests = append(medians, float64(h.median.Microseconds())/1000), append(requests, h.requests)
 				}
-				unmet = max(unmet, h.unmet)
+				starved = max(starved, h.starved)
 			}
 			row = append(row, spread(medians))
 			if counts {
 				row = append(row, spread(requests))
 			}
-			row = append(row, fmt.Sprint(unmet))
+			row = append(row, fmt.Sprint(starved))
 		}
 		rows = append(rows, row)
 	}
@@ -179,8 +179,8 @@ func byPiton(l *piton.Locker) func(ctx context.Context, lock string) (func() err
 	}
 }
 
-// oneForAll is a client that all contenders share.
-func oneForAll[C any](make func(t *testing.T, n int) C) func(t *testing.T, n int) C {
+// sharedClient is a client that all contenders share.
+func sharedClient[C any](make func(t *testing.T, n int) C) func(t *testing.T, n int) C {
 	var shared C
 	return func(t *testing.T, n int) C {
 		if n == 0 {
@@ -191,7 +191,7 @@ func oneForAll[C any](make func(t *testing.T, n int) C) func(t *testing.T, n int
 }
 
 // Many want one lock on one Redis, each by a client of its own, as processes have them.
-func TestHandOffOnRedis(t *testing.T) {
+func TestLongHandOffOnRedis(t *testing.T) {
 	addr := servertest.StartRedis(t, "--appendonly", "no").Addr()
 	admin := goRedis(t, addr)
 	sent := func() int { // one read for each request, unless a client sends several together
@@ -234,10 +234,10 @@ func TestHandOffOnRedis(t *testing.T) {
 			t.Cleanup(func() { must(t, c.Close()) })
 			return byPiton(locker(t, c))
 		}},
-		{"**piton**, all in one process", oneForAll(ofPiton)},
+		{"**piton**, all in one process", sharedClient(ofPiton)},
 		{"rueidislock", ofRueidis},
-		{"rueidislock, all in one process", oneForAll(ofRueidis)},
-		{"bsm/redislock, looks every 10 ms", func(t *testing.T, _ int) taker {
+		{"rueidislock, all in one process", sharedClient(ofRueidis)},
+		{"bsm/redislock, polls every 10 ms", func(t *testing.T, _ int) taker {
 			obtain := bsm.New(goRedis(t, addr))
 			return func(ctx context.Context, lock string) (func() error, error) {
 				l, err := obtain.Obtain(ctx, lock, ttl, &bsm.Options{RetryStrategy: bsm.LinearBackoff(10 * time.Millisecond)})
@@ -245,13 +245,13 @@ func TestHandOffOnRedis(t *testing.T) {
 			}
 		}},
 		{"redsync", ofRedsync()},
-		{"redsync, looks every 10 ms", ofRedsync(redsync.WithRetryDelay(10 * time.Millisecond))},
+		{"redsync, polls every 10 ms", ofRedsync(redsync.WithRetryDelay(10 * time.Millisecond))},
 	}
-	report(t, "redis-handoff", handOffs(t, variants, manies(), sent))
+	report(t, "redis-handoff", handOffs(t, variants, contenderCounts(), sent))
 }
 
-// manies are how many contend: one has the lock, the others wait.
-func manies() []int {
+// contenderCounts are the numbers of clients: one has the lock, the others wait.
+func contenderCounts() []int {
 	if quick() {
 		return []int{2, 4}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/redis/rueidis/rueidislock"
 )
 
-// holder takes a lock and keeps it. lost is closed if it is lost, and free gives it back.
+// holder takes a lock and keeps it. lost is closed if it is lost, and free releases it.
 type holder func(t *testing.T, lock string) (lost <-chan struct{}, free func())
 
 // held is what keeping many leases has cost.
@@ -101,7 +101,7 @@ func serverCPU(t *testing.T, admin *redis.Client) (total time.Duration) {
 }
 
 // Many leases that one process holds at the same time.
-func TestManyLeases(t *testing.T) {
+func TestLongManyLeases(t *testing.T) {
 	ttl := 3 * time.Second
 	if *leases > 1000 {
 		ttl = 30 * time.Second
@@ -175,7 +175,7 @@ func TestManyLeases(t *testing.T) {
 	}
 	var rows [][]string
 	for _, v := range variants {
-		column := func(figure func(h held, floor held) float64) string {
+		column := func(figure func(h held, baseline held) float64) string {
 			var list []float64
 			for i, h := range all[v.name] {
 				list = append(list, figure(h, all[variants[0].name][i]))
@@ -184,7 +184,7 @@ func TestManyLeases(t *testing.T) {
 		}
 		rows = append(rows, []string{
 			v.name,
-			column(func(h, floor held) float64 { return float64(h.cpu) / float64(floor.cpu) }),
+			column(func(h, baseline held) float64 { return float64(h.cpu) / float64(baseline.cpu) }),
 			column(func(h, _ held) float64 { return h.perRenewal }),
 			column(func(h, _ held) float64 { return h.bytes }),
 			column(func(h, _ held) float64 { return h.goroutines }),

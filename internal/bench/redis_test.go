@@ -44,10 +44,10 @@ func pitonOnRedis(t *testing.T, addr string, opts ...piton.Option) *piton.Locker
 	return locker(t, c, opts...)
 }
 
-// The floor: what a lock with a token needs at least.
+// The baseline: what a lock with a token needs at least.
 var (
-	floorLock   = redis.NewScript("if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return redis.call('INCR', KEYS[2]) end return 0")
-	floorUnlock = redis.NewScript("if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0")
+	baselineLock   = redis.NewScript("if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return redis.call('INCR', KEYS[2]) end return 0")
+	baselineUnlock = redis.NewScript("if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0")
 )
 
 func floorPair(ctx context.Context, c redis.UniversalClient, lock string) error {
@@ -58,7 +58,7 @@ func floorPair(ctx context.Context, c redis.UniversalClient, lock string) error 
 }
 
 func floorTake(ctx context.Context, c redis.UniversalClient, lock string) error {
-	n, err := floorLock.EvalSha(ctx, c, []string{"{" + lock + "}:l", "{" + lock + "}:t"}, "me", ttl.Milliseconds()).Int64()
+	n, err := baselineLock.EvalSha(ctx, c, []string{"{" + lock + "}:l", "{" + lock + "}:t"}, "me", ttl.Milliseconds()).Int64()
 	if err == nil && n == 0 {
 		err = errors.New("the lock is not free")
 	}
@@ -66,7 +66,7 @@ func floorTake(ctx context.Context, c redis.UniversalClient, lock string) error 
 }
 
 func floorGive(ctx context.Context, c redis.UniversalClient, lock string) error {
-	return floorUnlock.EvalSha(ctx, c, []string{"{" + lock + "}:l"}, "me").Err()
+	return baselineUnlock.EvalSha(ctx, c, []string{"{" + lock + "}:l"}, "me").Err()
 }
 
 func take(ctx context.Context, l *piton.Locker, lock string) error {
@@ -89,15 +89,15 @@ func rueidisClient(t *testing.T, addr string) rueidis.Client {
 
 func floorPairByRueidis(ctx context.Context, c rueidis.Client, lock string) error {
 	key, counter := "{"+lock+"}:l", "{"+lock+"}:t"
-	n, err := c.Do(ctx, c.B().Evalsha().Sha1(floorLock.Hash()).Numkeys(2).Key(key, counter).Arg("me", "30000").Build()).AsInt64()
+	n, err := c.Do(ctx, c.B().Evalsha().Sha1(baselineLock.Hash()).Numkeys(2).Key(key, counter).Arg("me", "30000").Build()).AsInt64()
 	if err != nil || n == 0 {
 		return fmt.Errorf("lock: %d, %v", n, err)
 	}
-	return c.Do(ctx, c.B().Evalsha().Sha1(floorUnlock.Hash()).Numkeys(1).Key(key).Arg("me").Build()).Error()
+	return c.Do(ctx, c.B().Evalsha().Sha1(baselineUnlock.Hash()).Numkeys(1).Key(key).Arg("me").Build()).Error()
 }
 
-// leavable calls f in a goroutine of its own, so that it could be left when it hangs.
-func leavable(ctx context.Context, f func(ctx context.Context) error) error {
+// inGoroutine calls f the way the Locker calls a driver, so that the caller can abandon it.
+func inGoroutine(ctx context.Context, f func(ctx context.Context) error) error {
 	answer := make(chan error, 1)
 	go func() { answer <- f(ctx) }()
 	select {
@@ -108,12 +108,12 @@ func leavable(ctx context.Context, f func(ctx context.Context) error) error {
 	}
 }
 
-// Free locks on one Redis, taken and given back: one after the other, and by many at
+// Free locks on one Redis, acquired and released: one after the other, and by many at
 // the same time.
-func TestFreeLockOnRedis(t *testing.T) {
+func TestLongFreeLockOnRedis(t *testing.T) {
 	addr := servertest.StartRedis(t, "--appendonly", "no").Addr()
 	bare, bareRueidis := goRedis(t, addr), rueidisClient(t, addr)
-	must(t, floorLock.Load(t.Context(), bare).Err(), floorUnlock.Load(t.Context(), bare).Err())
+	must(t, baselineLock.Load(t.Context(), bare).Err(), baselineUnlock.Load(t.Context(), bare).Err())
 	l := pitonOnRedis(t, addr)
 	byRueidis, err := redislock.NewRueidis(rueidisClient(t, addr))
 	must(t, err)
@@ -127,15 +127,15 @@ func TestFreeLockOnRedis(t *testing.T) {
 	})
 	must(t, err)
 	t.Cleanup(rueidisLocker.Close)
-	const onGoRedis, onRueidis = "floor: two EVALSHA by go-redis", "floor: two EVALSHA by rueidis"
+	const onGoRedis, onRueidis = "baseline: two EVALSHA by go-redis", "baseline: two EVALSHA by rueidis"
 	variants := []variant{
-		{onGoRedis, func(ctx context.Context, w int) error { return floorPair(ctx, bare, name("floor", w)) }},
-		{"the same in goroutines that can be left", func(ctx context.Context, w int) error {
+		{onGoRedis, func(ctx context.Context, w int) error { return floorPair(ctx, bare, name("baseline", w)) }},
+		{"the same with a goroutine per call", func(ctx context.Context, w int) error {
 			lock := name("left", w)
-			if err := leavable(ctx, func(ctx context.Context) error { return floorTake(ctx, bare, lock) }); err != nil {
+			if err := inGoroutine(ctx, func(ctx context.Context) error { return floorTake(ctx, bare, lock) }); err != nil {
 				return err
 			}
-			return leavable(ctx, func(ctx context.Context) error { return floorGive(ctx, bare, lock) })
+			return inGoroutine(ctx, func(ctx context.Context) error { return floorGive(ctx, bare, lock) })
 		}},
 		{"**piton**, go-redis", func(ctx context.Context, w int) error { return take(ctx, l, name("piton", w)) }},
 		{"bsm/redislock", func(ctx context.Context, w int) error {
@@ -169,19 +169,19 @@ func TestFreeLockOnRedis(t *testing.T) {
 	must(t, err)
 	many, err := measure(t.Context(), *rounds, *ops*4, 64, variants)
 	must(t, err)
-	floor := onGoRedis
+	baseline := onGoRedis
 	for _, v := range variants {
 		if v.name == onRueidis {
-			floor = onRueidis
+			baseline = onRueidis
 		}
 		rows = append(rows, []string{
 			v.name,
-			ratios(one, v.name, floor, func(s sample) float64 { return float64(s.median) }),
-			ratios(one, v.name, floor, func(s sample) float64 { return s.mallocs }),
-			ratios(one, v.name, floor, func(s sample) float64 { return s.processCPU }),
-			ratios(many, v.name, floor, func(s sample) float64 { return s.perSecond }),
+			ratios(one, v.name, baseline, func(s sample) float64 { return float64(s.median) }),
+			ratios(one, v.name, baseline, func(s sample) float64 { return s.mallocs }),
+			ratios(one, v.name, baseline, func(s sample) float64 { return s.processCPU }),
+			ratios(many, v.name, baseline, func(s sample) float64 { return s.perSecond }),
 			ratios(many, v.name, onGoRedis, func(s sample) float64 { return s.perSecond }),
 		})
 	}
-	report(t, "redis", table("lock and unlock | p50, one at a time | allocations | client's CPU | throughput of 64 | the same against go-redis' floor", rows))
+	report(t, "redis", table("lock and unlock | p50, one at a time | allocations | client's CPU | throughput of 64 | the same against go-redis' baseline", rows))
 }

@@ -31,7 +31,7 @@ func everywhere(clients []redis.UniversalClient, f func(c redis.UniversalClient)
 }
 
 // Free locks on five Redis masters: all healthy, one that hangs, one that is dead.
-func TestRedlock(t *testing.T) {
+func TestLongRedlock(t *testing.T) {
 	var servers []*servertest.Redis
 	for range 5 {
 		servers = append(servers, servertest.StartRedis(t, "--appendonly", "no"))
@@ -44,7 +44,7 @@ func TestRedlock(t *testing.T) {
 	}
 	bare := clients()
 	for _, c := range bare {
-		must(t, floorLock.Load(t.Context(), c).Err(), floorUnlock.Load(t.Context(), c).Err())
+		must(t, baselineLock.Load(t.Context(), c).Err(), baselineUnlock.Load(t.Context(), c).Err())
 	}
 	c, err := redlock.New(clients())
 	must(t, err)
@@ -55,7 +55,7 @@ func TestRedlock(t *testing.T) {
 		pools = append(pools, goredis.NewPool(c))
 	}
 	rounds3 := func(ctx context.Context, w, locks int) error {
-		lock := name("floor", w)
+		lock := name("baseline", w)
 		for n := range locks {
 			err := everywhere(bare, func(c redis.UniversalClient) error {
 				if n > 0 { // the second round writes back
@@ -80,9 +80,9 @@ func TestRedlock(t *testing.T) {
 			return err
 		}
 	}
-	floor := variant{"floor: two rounds to lock, one to unlock, each to all five", func(ctx context.Context, w int) error { return rounds3(ctx, w, 2) }}
+	baseline := variant{"baseline: two rounds to lock, one to unlock, each to all five", func(ctx context.Context, w int) error { return rounds3(ctx, w, 2) }}
 	healthy := []variant{
-		floor,
+		baseline,
 		{"one round to lock, one to unlock, without a token", func(ctx context.Context, w int) error { return rounds3(ctx, w, 1) }},
 		{"**piton**, redlock", func(ctx context.Context, w int) error { return take(ctx, l, name("piton", w)) }},
 		{"redsync", bySync()},
@@ -92,7 +92,7 @@ func TestRedlock(t *testing.T) {
 	must(t, err)
 	rows := map[string][]string{}
 	for _, v := range healthy {
-		rows[v.name] = []string{v.name, ratios(all, v.name, floor.name, func(s sample) float64 { return float64(s.median) })}
+		rows[v.name] = []string{v.name, ratios(all, v.name, baseline.name, func(s sample) float64 { return float64(s.median) })}
 	}
 	last := servers[4]
 	for _, fault := range []struct{ begin, end func(servertest.TB) }{{last.Pause, last.Resume}, {last.Kill, last.Restart}} {
@@ -105,7 +105,7 @@ func TestRedlock(t *testing.T) {
 			before := runtime.NumGoroutine()
 			var took []float64
 			slow := quick() && v.name == "redsync" // 25 s
-			if v.name != floor.name && v.name != healthy[1].name && !slow {
+			if v.name != baseline.name && v.name != healthy[1].name && !slow {
 				for range few {
 					start := time.Now()
 					must(t, v.op(t.Context(), 1))
@@ -120,5 +120,5 @@ func TestRedlock(t *testing.T) {
 	for _, v := range healthy {
 		list = append(list, rows[v.name])
 	}
-	report(t, "redlock", table("lock and unlock, p50 | healthy, to the floor | one of five hangs, to its own healthy time | goroutines more after 40 | one of five dead, to its own healthy time | goroutines more after 40", list))
+	report(t, "redlock", table("lock and unlock, p50 | healthy, to the baseline | one of five hangs, to its own healthy time | extra goroutines | one of five dead, to its own healthy time | extra goroutines", list))
 }

@@ -66,10 +66,10 @@ func ofEach(w int) piton.Fence {
 }
 
 const (
-	plainUpdate      = "floor: UPDATE"
+	plainUpdate      = "baseline: UPDATE"
 	plainTransaction = "BEGIN, UPDATE, COMMIT without a fence"
-	leastUpdate      = "the least check: a row locked FOR SHARE and UPDATE, in one round trip"
-	leastTransaction = "the least check: BEGIN with a row locked FOR SHARE, UPDATE, COMMIT"
+	leastUpdate      = "minimal check: a row locked FOR SHARE and UPDATE, in one round trip"
+	leastTransaction = "minimal check: BEGIN with a row locked FOR SHARE, UPDATE, COMMIT"
 	wholeUpdate      = "**piton**, pgxguard.Exec: one round trip"
 	pgxTransaction   = "**piton**, pgxguard.Tx"
 	sqlTransaction   = "**piton**, sqlguard.Tx"
@@ -146,7 +146,7 @@ func onDisk(t *testing.T) *servertest.Postgres {
 
 // Writes to PostgreSQL with and without a fence, one at a time, and by sixteen at
 // once under one lock and under one each.
-func TestFencedWrites(t *testing.T) {
+func TestLongFencedWrites(t *testing.T) {
 	server := onDisk(t)
 	var text string
 	for _, synchronous := range []string{"on", "off"} {
@@ -173,7 +173,7 @@ func TestFencedWrites(t *testing.T) {
 		}
 		text += table("synchronous_commit "+synchronous+" | p50, one at a time | to the plain transaction | throughput of 16, one lock | to the plain transaction | throughput of 16, 16 locks | to the plain transaction", lines)
 		text += "\n"
-		t.Logf("synchronous_commit %s: the floor takes %v", synchronous, median(one[plainUpdate]))
+		t.Logf("synchronous_commit %s: the baseline takes %v", synchronous, median(one[plainUpdate]))
 	}
 	report(t, "fenced-writes", text)
 }
@@ -244,7 +244,7 @@ func transfer(w int, balance func(id int) (int64, error), add func(amount, id in
 }
 
 // Transactions of several statements, with a fence and without.
-func TestFencedTransfers(t *testing.T) {
+func TestLongFencedTransfers(t *testing.T) {
 	server := onDisk(t)
 	cells := map[string][]string{}
 	for _, synchronous := range []string{"on", "off"} {

@@ -1,10 +1,3 @@
-// Package bench measures Piton against the floor, which is the same commands sent bare
-// by the client library, and against its peers, interleaved in one run on servers of
-// its own. What counts are ratios: figures of one machine at one time.
-//
-//	make bench           all tables, written into docs/benchmarks.md
-//
-// As an ordinary test it makes one short round, so that it keeps working.
 package bench
 
 import (
@@ -18,7 +11,7 @@ import (
 	"time"
 )
 
-// variant is one way to do the same.
+// variant is one implementation under comparison.
 type variant struct {
 	name string
 	op   func(ctx context.Context, worker int) error // one pair of lock and unlock
@@ -33,7 +26,7 @@ type sample struct {
 }
 
 // measure runs all variants in each round, in another order each time. The first of
-// them is the floor.
+// them is the baseline.
 func measure(ctx context.Context, rounds, ops, workers int, variants []variant) (map[string][]sample, error) {
 	all := map[string][]sample{}
 	for round := range rounds + 1 {
@@ -90,13 +83,13 @@ func (v variant) run(ctx context.Context, ops, workers int) (sample, error) {
 	}, nil
 }
 
-// ratios are those of a figure to the floor's in the same round: their median, and the
+// ratios are those of a figure to the baseline's in the same round: their median, and the
 // least and greatest.
-func ratios(all map[string][]sample, name, floor string, figure func(sample) float64) string {
+func ratios(all map[string][]sample, name, baseline string, figure func(sample) float64) string {
 	var list []float64
 	for i, s := range all[name] {
-		if i < len(all[floor]) {
-			list = append(list, figure(s)/figure(all[floor][i]))
+		if i < len(all[baseline]) {
+			list = append(list, figure(s)/figure(all[baseline][i]))
 		}
 	}
 	return spread(list)
