@@ -1,49 +1,51 @@
-# make test    what a fresh Debian machine lacks is installed, then every test runs
-# make quick   the tests that need no server, under 30 seconds
-# make lint    formatting, vet, staticcheck, pitonvet
-# make models  search the protocol models of docs/models with spin
-# make bench   measure everything, and write docs/benchmarks.md (a quarter of an hour)
-# make prove   see a phantom write happen, and be stopped
-# make mysql MYSQLD=/usr/sbin/mysqld   the tests of locks and guards with a MySQL in MariaDB's place
-# make soak MINUTES=30   random faults on every pair of a coordinator and a storage
-
-# SQLite in Go is C that was translated: many times slower under the race detector, which has nothing to say about it.
-# Only that one package is left out. Others would bring along what the whole program shares, such as the inside of
-# sync.Map, and the detector would no longer see who waited for whom.
+# modernc.org/sqlite/lib is machine-translated C that runs ten times slower under the race
+# detector. Exclude only that package: excluding more hides synchronization from the detector.
 RACE = -race -gcflags=modernc.org/sqlite/lib=-race=false
 
-# go vet has what the tests are made of compiled before the first of them runs: they measure time on real servers,
-# and compilers would take the processor from both.
-test: servers
-	CI=true go vet $(RACE) work
-	CI=true go test $(RACE) -p 2 -count 1 -timeout 45m work
+# CI=true turns a missing server into a failure. Most tests wait for servers, so more of them
+# run at once than there are cores.
+TEST = CI=true GORACE=atexit_sleep_ms=0 go test -vet=off -count 1 -parallel 4
 
-quick:
-	go test ./...
+PORTABLE = ./cmd/piton/... ./lab/... ./sqlite/... ./internal/process ./internal/machine
+MINUTES = 2
 
-lint:
-	test -z "$$(go run mvdan.cc/gofumpt@v0.9.2 -l .)"
+help: ## List the targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' Makefile
+
+test: ## Install missing servers; run unit, conformance and CLI tests
+	sh internal/servertest/install.sh
+	$(TEST) $(RACE) -p 3 -timeout 20m -skip '^TestLong' work
+
+test-long: ## Run fault campaigns, scale tests, models, mutants and the portable build
+	sh internal/servertest/install.sh long
+	$(TEST) $(RACE) -p 2 -timeout 40m -run '^TestLong' work
+	$(TEST) -tags piton_portable -skip '^TestLong' $(PORTABLE)
+
+lint: ## Check formatting and workflows; run vet (also for macOS and Windows) and staticcheck
+	! go run mvdan.cc/gofumpt@v0.9.2 -l . | grep .
 	go vet work
+	GOOS=darwin go vet ./... $(PORTABLE)
+	GOOS=windows go vet ./... $(PORTABLE)
 	go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 work
 	go run ./vet/cmd/pitonvet work
+	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
-models: servers
-	CI=true go test -count 1 -v -run TestModels ./internal/e2e
+release-check: ## Install the CLI and each module of HEAD from a local module proxy
+	go run ./internal/release check
 
-bench: servers
+snapshot: ## Build archives and Debian packages into dist/ (needs goreleaser)
+	goreleaser release --snapshot --clean
+
+bench: ## Measure and rewrite docs/benchmarks.md
+	sh internal/servertest/install.sh
 	go test -count 1 -v -timeout 60m ./internal/bench -rounds 5 -ops 2000 -leases 100000 -write
 
-mysql: servers
-	CI=true PITON_MYSQLD=$(MYSQLD) go test -count 1 -timeout 45m ./internal/e2e
+mysql: ## Run the end-to-end tests on MySQL: make mysql MYSQLD=/usr/sbin/mysqld
+	sh internal/servertest/install.sh long
+	PITON_MYSQLD=$(MYSQLD) $(TEST) -timeout 45m ./internal/e2e
 
-prove:
-	go run ./cmd/piton prove
-
-MINUTES = 2
-soak: servers
+soak: ## Inject random faults into every backend: make soak MINUTES=30
+	sh internal/servertest/install.sh
 	go run ./cmd/piton prove --soak $(MINUTES)m
 
-servers:
-	sh internal/servertest/install.sh
-
-.PHONY: test quick lint models bench prove soak servers
+.PHONY: help test test-long lint release-check snapshot bench mysql soak

@@ -1,8 +1,8 @@
-// Package docpage keeps the tables of docs/ as the code has them. A table stands between
-// two comments, of which the first names it and may say how it is written anew:
+// Package docpage keeps generated sections of Markdown pages current. A section lies between two
+// comments. The first names it and may give the command that regenerates it:
 //
-//	<!-- coordinators: go test ./cmd/piton/internal/backend -run Choosing -write -->
-//	| ... |
+//	<!-- name: go test ./pkg -write -->
+//	...
 //	<!-- end -->
 package docpage
 
@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// Keep writes the table into the page, or fails the test when the page has another one.
+// Keep fails the test if the named section of page differs from table. If write is set, it
+// updates the page instead.
 func Keep(tb testing.TB, page, name, table string, write bool) {
 	tb.Helper()
 	text, err := os.ReadFile(page)
@@ -24,10 +25,10 @@ func Keep(tb testing.TB, page, name, table string, write bool) {
 	old, after, ended := strings.Cut(rest, "<!-- end -->\n")
 	switch {
 	case !found || !begun || !ended:
-		tb.Fatalf("%s has no place for %s: want a line <!-- %s --> and then <!-- end -->", page, name, name)
+		tb.Fatalf("%s has no section %s: want a line <!-- %s --> and then <!-- end -->", page, name, name)
 	case old == table:
 	case !write:
-		tb.Errorf("%s does not have the %s of the code; run%s", page, name, how)
+		tb.Errorf("%s: section %s is out of date; run%s", page, name, how)
 	default:
 		text := before + "<!-- " + name + how + " -->\n" + table + "<!-- end -->\n" + after
 		if err := os.WriteFile(page, []byte(text), 0o666); err != nil {

@@ -1,9 +1,7 @@
 #!/bin/sh
-# Makes Consul available to the tests, if it is not on the PATH. Debian 12 has no
-# package of it; what Debian 11 had is one program without libraries. It comes from
-# the archive that apt takes this system from, and goes into /usr/local/bin, or, for
-# anybody but root, into a folder of one's own where the tests look. Nothing else of
-# the system is touched.
+# Installs Consul unless it is on the PATH. Debian 12 has no package, so this extracts the
+# self-contained binary from Debian 11's, into /usr/local/bin for root and into the user's cache
+# otherwise. It does not change the system's apt configuration.
 set -eu
 
 bin=${XDG_CACHE_HOME:-$HOME/.cache}/piton/bin
@@ -12,7 +10,7 @@ if command -v consul >/dev/null 2>&1 || [ -x "$bin/consul" ]; then
 	exit 0
 fi
 
-# The URIs of the sources in both of apt's formats that have this release.
+# Find this system's mirror, in either of apt's source formats.
 release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 uris() {
 	for list in /etc/apt/sources.list /etc/apt/sources.list.d/*.list; do
@@ -35,7 +33,7 @@ uris() {
 uri=$(uris | head -n 1)
 keys=/usr/share/keyrings/debian-archive-keyring.gpg
 if [ -z "$uri" ] || [ ! -e $keys ] || ! command -v apt-get >/dev/null; then
-	echo "consul is missing, and this is no Debian whose archive has it: put it on the PATH" >&2
+	echo "consul can be installed automatically only on Debian; put it on the PATH" >&2
 	exit 1
 fi
 
@@ -53,6 +51,6 @@ apt() {
 apt update
 apt download consul
 dpkg -x consul_*.deb .
-# Others see the whole program or none.
+# Rename, so that a concurrent run never sees a partial file.
 cp usr/bin/consul "$bin/consul.$$"
 mv "$bin/consul.$$" "$bin/consul"

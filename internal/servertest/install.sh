@@ -1,8 +1,7 @@
 #!/bin/sh
-# Installs what the tests need and this machine lacks, from the packages of
-# Debian or Ubuntu: the servers that the tests start themselves, the C compiler
-# that the race detector needs, and a browser. Root or sudo is used only when
-# something is missing.
+# Installs the Debian packages that the tests need: servers, and a C compiler for the race
+# detector. The argument "long" adds the model checker and a browser. Root or sudo is required
+# only if something is missing.
 set -eu
 
 missing=
@@ -12,7 +11,7 @@ need() { # package, then what it provides: a program or an absolute path with wi
 	for provides in "$@"; do
 		command -v "$provides" >/dev/null 2>&1 && return
 		for path in $provides; do
-			# A program's name alone may be that of a folder here.
+			# A bare name could match a directory of the repository.
 			case $path in /*) [ -e "$path" ] && return ;; esac
 		done
 	done
@@ -28,8 +27,11 @@ need postgresql postgres '/usr/lib/postgresql/*/bin/postgres'
 need mariadb-server mariadbd /usr/sbin/mariadbd
 need pgbouncer pgbouncer
 need sqlite3 sqlite3
-need spin spin
-need chromium chromium # opens the pages that piton writes
+need procps ps
+if [ "${1:-}" = long ]; then
+	need spin spin
+	need chromium chromium
+fi
 
 sh "$(dirname "$0")/consul.sh"
 
@@ -43,7 +45,7 @@ if [ "$(id -u)" -ne 0 ]; then
 	as_root=sudo
 fi
 echo "installing:$missing"
-# The packages would start servers of their own on the default ports.
+# Keep the packages from starting their servers on the default ports.
 policy=/usr/sbin/policy-rc.d
 if [ ! -e $policy ]; then
 	printf '#!/bin/sh\nexit 101\n' | $as_root tee $policy >/dev/null
