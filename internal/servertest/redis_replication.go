@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-const failoverTimeout = 30 * time.Second
+const failoverTimeout = time.Minute
 
 // RedisPair is a primary and a replica without automatic failover.
 type RedisPair struct{ Primary, Replica *Redis }
@@ -49,7 +49,7 @@ type RedisSentinel struct {
 }
 
 // StartRedisSentinel starts the five processes and waits until they have discovered each other.
-// The Sentinels replace a primary that is unresponsive for half a second.
+// The Sentinels replace a primary that is unresponsive for five seconds.
 func StartRedisSentinel(tb TB) *RedisSentinel {
 	tb.Helper()
 	s := &RedisSentinel{Name: "piton", Primary: StartRedis(tb, quickReplication...)}
@@ -82,6 +82,9 @@ func (s *RedisSentinel) Addrs() []string { return addrs(s.Sentinels) }
 func (s *RedisSentinel) LoseWrites(tb TB, write func()) {
 	tb.Helper()
 	loseWrites(tb, s.Primary, s.Replica, write)
+	for _, sentinel := range s.Sentinels {
+		sentinel.Command(tb, "SENTINEL", "SET", s.Name, "down-after-milliseconds", "1000")
+	}
 	Eventually(tb, failoverTimeout, func() bool {
 		for _, sentinel := range s.Sentinels {
 			at, _ := sentinel.Command(tb, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.Name).([]any)
@@ -105,7 +108,7 @@ func startSentinel(name string, primary *Redis) (*Redis, error) {
 		return nil, err
 	}
 	config := filepath.Join(dir, "sentinel.conf")
-	text := fmt.Sprintf("dir %s\nbind 127.0.0.1\nsentinel monitor %[2]s 127.0.0.1 %[3]d 2\nsentinel down-after-milliseconds %[2]s 500\nsentinel failover-timeout %[2]s 3000\n",
+	text := fmt.Sprintf("dir %s\nbind 127.0.0.1\nsentinel monitor %[2]s 127.0.0.1 %[3]d 2\nsentinel down-after-milliseconds %[2]s 5000\nsentinel failover-timeout %[2]s 3000\n",
 		dir, name, primary.port)
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
@@ -126,7 +129,7 @@ type RedisCluster struct {
 }
 
 // StartRedisCluster starts six nodes and waits until all slots are served. A primary that is
-// unresponsive for a second is replaced.
+// unresponsive for five seconds is replaced.
 func StartRedisCluster(tb TB) *RedisCluster {
 	tb.Helper()
 	c := &RedisCluster{}
@@ -162,6 +165,10 @@ func StartRedisCluster(tb TB) *RedisCluster {
 		awaitReplica(tb, replica)
 	}
 	c.awaitOK(tb, all)
+	// The short initial timeout speeds up gossip, but would cause failovers on a busy machine.
+	for _, node := range all {
+		node.Command(tb, "CONFIG", "SET", "cluster-node-timeout", "5000")
+	}
 	return c
 }
 
