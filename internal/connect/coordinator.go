@@ -93,7 +93,7 @@ func openCoordinator(ctx context.Context, t Target) (conn Conn, err error) {
 			return Conn{}, err
 		}
 	}
-	b, err := lookup(t)
+	b, err := Lookup(t)
 	if err != nil {
 		return Conn{}, err
 	}

@@ -15,7 +15,7 @@ import (
 // OpenGuard implements backend.OpenGuard.
 func OpenGuard(ctx context.Context, url string) (piton.Guard, func() error, error) {
 	t := Target{Role: Guard, URL: url}
-	b, err := lookup(t)
+	b, err := Lookup(t)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -113,8 +113,8 @@ var knownModules = map[string]string{
 	"sqlite": "sqlite",
 }
 
-// lookup validates the URL of t and returns the backend that can open it in its role.
-func lookup(t Target) (Backend, error) {
+// Lookup validates the URL of t and returns the backend that can open it in its role.
+func Lookup(t Target) (Backend, error) {
 	u, err := t.Parse()
 	if err != nil {
 		return Backend{}, err
@@ -150,7 +150,7 @@ func examples(role Role) string {
 // problems for the Open functions to report.
 func RequireExisting(role Role, url string) error {
 	t := Target{Role: role, URL: url}
-	if b, _ := lookup(t); b.RequireExisting != nil {
+	if b, _ := Lookup(t); b.RequireExisting != nil {
 		return b.RequireExisting(t)
 	}
 	return nil
@@ -161,7 +161,7 @@ func RequireExisting(role Role, url string) error {
 // verify the host name, and servers that redirect their clients.
 func Endpoints(url string) (addrs []string, rewrite func(proxies []string) string, ok bool) {
 	t := Target{Role: Coordinator, URL: url}
-	b, _ := lookup(t)
+	b, _ := Lookup(t)
 	if b.Proxyable == nil {
 		return nil, nil, false
 	}

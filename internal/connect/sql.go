@@ -15,7 +15,7 @@ import (
 
 // OpenDB connects to the SQL database at t.
 func OpenDB(ctx context.Context, t Target) (*sql.DB, sqlguard.Dialect, error) {
-	b, err := lookup(t)
+	b, err := Lookup(t)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -45,7 +45,7 @@ func (t Target) HasMultipleHosts() bool {
 	return strings.Contains(hosts, ",")
 }
 
-// WithUser returns the URL with its credentials replaced.
+// WithUser returns the URL with its credentials replaced. A nil user removes them.
 func (t Target) WithUser(user *url.Userinfo) string {
 	_, hosts, tail := cutHosts(t.URL)
 	return t.Scheme() + "://" + user.String() + "@" + hosts + tail

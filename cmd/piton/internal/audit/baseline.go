@@ -2,20 +2,23 @@ package audit
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
-// A Baseline has the findings that somebody decided to live with for now: how many there
-// are of each line of its file.
+// A Baseline holds accepted findings, as a count for each line of the baseline file.
 //
-// A finding in code is known by its check, its file and the text of its line, so that it
-// moves with the code around it, and is new when the line changes.
+// A finding is identified by its check, file and source text, not by its line number. It stays
+// accepted when the code moves, and counts as new when the line changes.
 type Baseline map[string]int
 
-// ReadBaseline reads what [Report.WriteBaseline] wrote.
+// ReadBaseline parses the output of [Report.WriteBaseline].
 func ReadBaseline(in io.Reader) (Baseline, error) {
 	b := Baseline{}
 	lines := bufio.NewScanner(in)
@@ -25,7 +28,7 @@ func ReadBaseline(in io.Reader) (Baseline, error) {
 		switch {
 		case line == "" || strings.HasPrefix(line, "#"):
 		case !strings.Contains(line, "\t"):
-			return nil, fmt.Errorf("line %d is no finding: %.60q; write the file with --write-baseline", n, line)
+			return nil, fmt.Errorf("line %d is not a finding: %.60q; regenerate the file with --write-baseline", n, line)
 		default:
 			b[line]++
 		}
@@ -33,46 +36,28 @@ func ReadBaseline(in io.Reader) (Baseline, error) {
 	return b, lines.Err()
 }
 
-// Know marks the findings that b has.
-func (r *Report) Know(b Baseline) {
-	left := Baseline{}
-	for line, n := range b {
-		left[line] = n
-	}
-	r.each(func(c Check, f *Finding) {
-		if line := f.baseline(c); left[line] > 0 {
-			left[line]--
+// ApplyBaseline marks the findings that b lists as known.
+func (r *Report) ApplyBaseline(b Baseline) {
+	remaining := maps.Clone(b)
+	r.forEachFinding(func(c check.Check, f *check.Finding) {
+		if key := baselineKey(c, *f); remaining[key] > 0 {
+			remaining[key]--
 			f.Known = true
 		}
 	})
 }
 
-// WriteBaseline writes all findings of r as a baseline: a line for each, in an order that
-// makes small diffs.
+// WriteBaseline writes one line per finding, sorted to keep diffs small.
 func (r *Report) WriteBaseline(out io.Writer) error {
-	var all []string
-	r.each(func(c Check, f *Finding) { all = append(all, f.baseline(c)+"\n") })
-	slices.Sort(all)
-	_, err := io.WriteString(out, "# Findings that piton audit --baseline lets pass: check, place, line. Delete what is mended.\n"+strings.Join(all, ""))
+	const header = "# Findings that piton audit --baseline ignores: check, location, source line. Delete fixed ones.\n"
+	var lines []string
+	r.forEachFinding(func(c check.Check, f *check.Finding) { lines = append(lines, baselineKey(c, *f)+"\n") })
+	slices.Sort(lines)
+	_, err := io.WriteString(out, header+strings.Join(lines, ""))
 	return err
 }
 
-func (r *Report) each(do func(Check, *Finding)) {
-	for _, c := range r.Chapters {
-		for _, i := range c.Items {
-			for _, result := range i.Results {
-				for n := range result.Findings {
-					do(result.Check, &result.Findings[n])
-				}
-			}
-		}
-	}
-}
-
-func (f Finding) baseline(c Check) string {
-	place := f.Where
-	if f.File != "" {
-		place = f.File
-	}
-	return strings.TrimRight(c.ID+"\t"+place+"\t"+strings.Join(strings.Fields(f.Text), " "), "\t")
+func baselineKey(c check.Check, f check.Finding) string {
+	source := strings.Join(strings.Fields(f.Text), " ")
+	return strings.TrimRight(c.ID+"\t"+cmp.Or(f.File, f.Where)+"\t"+source, "\t")
 }

@@ -1,66 +1,67 @@
 package audit
 
-import "strings"
-
-// by says what shows whether an item is kept.
-type by int
-
-const (
-	code by = 1 << iota
-	coordinator
-	storage
+import (
+	"strings"
 )
 
-// Checklist is what an audit goes through, in the order of its reports: a report of which
-// nothing was checked.
+// inputs is a set of things that an audit can examine.
+type inputs int
+
+const (
+	inCode inputs = 1 << iota
+	inCoordinator
+	inStorage
+)
+
+// Checklist lists the items of a report in order, without results.
 var Checklist = []Chapter{
-	{"A", "The storage validates", []Item{
-		{ID: "A1", by: code | storage, Title: "Writes under a lock carry a token or version that the storage compares"},
-		{ID: "A2", by: code, Title: "No write relies on having asked whether the lock is held"},
+	{"A", "Fencing", []Item{
+		{ID: "A1", inputs: inCode | inStorage, Title: "Writes under a lock carry a token or version that the storage compares"},
+		{ID: "A2", inputs: inCode, Title: "No write relies on an earlier check that the lock is held"},
 	}},
-	{"B", "Ownership is atomic", []Item{
-		{ID: "B1", by: code, Title: "A lock is taken in one step, together with its time to live"},
-		{ID: "B2", by: code, Title: "A release compares the holder in the step that removes the lock"},
-		{ID: "B3", by: code, Title: "A renewal compares the holder in the step that prolongs the lock"},
-		{ID: "B4", by: code, Title: "Every acquisition has a value of its own"},
+	{"B", "Atomic ownership", []Item{
+		{ID: "B1", inputs: inCode, Title: "A lock and its TTL are set atomically"},
+		{ID: "B2", inputs: inCode, Title: "A release compares the holder and deletes the lock atomically"},
+		{ID: "B3", inputs: inCode, Title: "A renewal compares the holder and extends the lock atomically"},
+		{ID: "B4", inputs: inCode, Title: "Every acquisition uses a unique value"},
 	}},
 	{"C", "Clocks", []Item{
-		{ID: "C1", by: code, Title: "No decision compares the clocks of two machines"},
-		{ID: "C2", by: code, Title: "Deadlines are monotonic, and counted from before the request"},
+		{ID: "C1", inputs: inCode, Title: "No decision compares the clocks of two machines"},
+		{ID: "C2", inputs: inCode, Title: "Deadlines are monotonic and count from before the request"},
 	}},
 	{"D", "Heartbeat and shutdown", []Item{
-		{ID: "D1", by: code, Title: "A lock is renewed several times within its time to live"},
-		{ID: "D2", by: code, Title: "The work ends when renewals fail"},
-		{ID: "D3", by: code, Title: "A shutdown ends the heartbeat, waits for the work, and releases"},
-		{ID: "D4", by: code, Title: "A release does not depend on a context that has ended"},
-		{ID: "D5", by: code, Title: "What an acquisition answers is looked at"},
+		{ID: "D1", inputs: inCode, Title: "A lock is renewed several times per TTL"},
+		{ID: "D2", inputs: inCode, Title: "The work stops when renewals fail"},
+		{ID: "D3", inputs: inCode, Title: "Shutdown stops the heartbeat, waits for the work, and releases"},
+		{ID: "D4", inputs: inCode, Title: "A release does not use a canceled context"},
+		{ID: "D5", inputs: inCode, Title: "The result of an acquisition is checked"},
 	}},
-	{"E", "Configuration of the servers", []Item{
-		{ID: "E1", by: code | coordinator, Title: "No lock is evicted"},
-		{ID: "E2", by: code | coordinator, Title: "Locks and tokens outlast a restart"},
-		{ID: "E3", by: coordinator, Title: "A failover forgets no lock"},
-		{ID: "E4", by: coordinator | storage, Title: "What a holder leaves behind ends in time, and not before"},
-		{ID: "E5", by: code | coordinator | storage, Title: "No lock of a session goes through a pooler"},
-		{ID: "E6", by: storage, Title: "The isolation of transactions lets no check read an old state"},
-		{ID: "E7", by: code | storage, Title: "Columns hold every token, holder and time"},
-		{ID: "E8", by: storage, Title: "Nobody who writes can get around the check"},
+	{"E", "Server configuration", []Item{
+		{ID: "E1", inputs: inCode | inCoordinator, Title: "No lock is evicted"},
+		{ID: "E2", inputs: inCode | inCoordinator, Title: "Locks and tokens survive a restart"},
+		{ID: "E3", inputs: inCoordinator, Title: "Locks survive a failover"},
+		{ID: "E4", inputs: inCoordinator | inStorage, Title: "Sessions and transactions expire neither early nor late"},
+		{ID: "E5", inputs: inCode | inCoordinator | inStorage, Title: "Session locks do not go through a pooler"},
+		{ID: "E6", inputs: inStorage, Title: "Transaction isolation prevents stale reads"},
+		{ID: "E7", inputs: inCode | inStorage, Title: "Column types fit every token, holder and timestamp"},
+		{ID: "E8", inputs: inStorage, Title: "Writers cannot bypass the check"},
 	}},
 }
 
-// needs says what to name to the audit so that it checks i.
-func (i Item) needs(s Scope) string {
-	var all []string
-	if i.by&code != 0 && s.Patterns == nil {
-		all = append(all, "the code")
+// missingInputs explains why no check ran for i.
+func (i Item) missingInputs(s Scope) string {
+	var missing []string
+	if i.inputs&inCode != 0 && s.Patterns == nil {
+		missing = append(missing, "the code")
 	}
-	if i.by&coordinator != 0 && s.Coordinator == "" {
-		all = append(all, "--coordinator URL")
+	if i.inputs&inCoordinator != 0 && s.Coordinator == "" {
+		missing = append(missing, "--coordinator URL")
 	}
-	if i.by&storage != 0 && s.Storage == "" {
-		all = append(all, "--storage URL")
+	if i.inputs&inStorage != 0 && s.Storage == "" {
+		missing = append(missing, "--storage URL")
 	}
-	if all == nil {
-		return "no check sees this here; look by hand"
+	if missing == nil {
+		return "no check applies; review it manually"
 	}
-	return "needs " + strings.Join(all, " or ")
+	return "needs " + strings.Join(missing, " or ")
 }

@@ -1,44 +1,44 @@
 package audit
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/vet"
 	"github.com/pitonlock/piton/vet/rule"
 )
 
-// Code turns what the rules saw into one result for each of them.
-func Code(tree *vet.Tree) []Result {
+// Code converts the output of the static analysis to one result per rule.
+func Code(tree *vet.Tree) []check.Result {
 	files := map[string][]string{}
-	var results []Result
+	var results []check.Result
 	for _, r := range vet.Rules {
-		result := Result{Check: Check{r.Code, r.Item(), r.Title}, State: Pass}
-		if absent := absence(tree, r.Item()); absent != "" {
-			result.State, result.Reason = NotChecked, absent
+		result := check.Result{Check: check.Check{ID: r.Code, Item: r.Item(), Title: r.Title}, State: check.Pass}
+		if reason := skipReason(tree, r.Item()); reason != "" {
+			result.State, result.Reason = check.NotChecked, reason
 		}
 		for _, f := range tree.Findings {
 			if f.Rule == r.Code {
-				result.Findings = append(result.Findings, found(r, f, files))
+				result.Findings = append(result.Findings, convertFinding(r, f, files))
 			}
 		}
 		if len(result.Findings) > 0 {
-			result.State, result.Reason = Fail, ""
+			result.State, result.Reason = check.Fail, ""
 		}
 		results = append(results, result)
 	}
 	return results
 }
 
-// absence says why nothing in the code shows whether an item is kept.
-func absence(tree *vet.Tree, item string) string {
-	has := func(what func(vet.Lock) bool) bool { return slices.ContainsFunc(tree.Locks, what) }
+// skipReason returns why the code offers no evidence for an item, or "" if it does.
+func skipReason(tree *vet.Tree, item string) string {
+	has := func(match func(vet.Lock) bool) bool { return slices.ContainsFunc(tree.Locks, match) }
 	switch {
 	case len(tree.Locks) == 0:
-		return "no lock was recognised in the code"
+		return "no lock was recognized in the code"
 	case slices.Contains([]string{"B2", "D4"}, item) && !has(func(l vet.Lock) bool { return l.Released }):
 		return "no lock is released in the code"
 	case slices.Contains([]string{"B3", "D1", "D2"}, item) && !has(func(l vet.Lock) bool { return l.Renewed }):
@@ -47,25 +47,19 @@ func absence(tree *vet.Tree, item string) string {
 	return ""
 }
 
-func found(r *rule.Rule, f vet.Finding, files map[string][]string) Finding {
+// convertFinding adds the source line to f. files caches the lines of each file.
+func convertFinding(r *rule.Rule, f vet.Finding, files map[string][]string) check.Finding {
 	if files[f.File] == nil {
-		text, _ := os.ReadFile(f.File) // what cannot be read any more has no lines
+		text, _ := os.ReadFile(f.File) // the source line is optional
 		files[f.File] = strings.Split(string(text), "\n")
 	}
-	own := Finding{
-		File: filepath.ToSlash(f.File), Line: f.Line, Column: f.Column, Message: f.Sentence, Interleaving: f.Interleaving,
-		Instead: f.Instead, Source: r.URL(), Severity: Severity(f.Severity), Confidence: Confidence(f.Confidence),
+	finding := check.Finding{
+		File: filepath.ToSlash(f.File), Line: f.Line, Column: f.Column,
+		Message: f.Sentence, Interleaving: f.Interleaving, Fix: f.Instead, Source: r.URL(),
+		Severity: check.Severity(f.Severity), Confidence: check.Confidence(f.Confidence),
 	}
 	if lines := files[f.File]; f.Line <= len(lines) {
-		own.Text = strings.TrimSuffix(lines[f.Line-1], "\r")
+		finding.Text = strings.TrimSuffix(lines[f.Line-1], "\r")
 	}
-	return own
-}
-
-// count is a number with its noun.
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return finding
 }

@@ -13,12 +13,13 @@ import (
 	"testing"
 
 	"github.com/owenrumney/go-sarif/v3/pkg/report/v210/sarif"
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/vet"
 	"github.com/xeipuuv/gojsonschema"
 )
 
-// all has a finding of every rule, in a file of this package.
-func all() *vet.Tree {
+// treeWithAllFindings returns one finding for every rule, located in this package.
+func treeWithAllFindings() *vet.Tree {
 	tree := &vet.Tree{Packages: []string{"example.org/a"}, Locks: []vet.Lock{{Key: "lock:a", File: "code.go", Line: 1, Column: 1, Renewed: true, Released: true}}}
 	for _, r := range vet.Rules {
 		tree.Findings = append(tree.Findings, vet.Finding{
@@ -30,7 +31,7 @@ func all() *vet.Tree {
 }
 
 func TestEveryRuleHasAnItem(t *testing.T) {
-	r := New(Scope{Patterns: []string{"."}}, Code(all()), nil)
+	r := New(Scope{Patterns: []string{"."}}, Code(treeWithAllFindings()), nil)
 	if n := len(r.Findings()); n != len(vet.Rules) {
 		t.Errorf("%d findings in the report; want one for each of %d rules: some have an item that is not in the checklist", n, len(vet.Rules))
 	}
@@ -47,7 +48,7 @@ func TestSARIFIsValid(t *testing.T) {
 	for name, r := range map[string]*Report{
 		"empty":  New(Scope{}, nil, nil),
 		"sample": sample(),
-		"rules":  New(Scope{Patterns: []string{"."}}, Code(all()), nil),
+		"rules":  New(Scope{Patterns: []string{"."}}, Code(treeWithAllFindings()), nil),
 	} {
 		var b bytes.Buffer
 		if err := r.SARIF(&b); err != nil {
@@ -63,8 +64,7 @@ func TestSARIFIsValid(t *testing.T) {
 	}
 }
 
-// publishedSchema is that of OASIS, which a library has as a constant that it does not
-// export.
+// publishedSchema extracts the OASIS schema from an unexported constant of go-sarif.
 func publishedSchema(t *testing.T) string {
 	t.Helper()
 	dir, err := exec.Command("go", "list", "-f", "{{.Dir}}", reflect.TypeFor[sarif.Report]().PkgPath()).Output()
@@ -77,14 +77,13 @@ func publishedSchema(t *testing.T) string {
 	}
 	text, err := strconv.Unquote(file.Scope.Lookup("schema").Decl.(*ast.ValueSpec).Values[0].(*ast.BasicLit).Value)
 	if err != nil || !strings.Contains(text, "SARIF) Version 2.1.0") {
-		t.Fatalf("the schema is not where it was: %v, %.100s", err, text)
+		t.Fatalf("cannot find the schema: %v, %.100s", err, text)
 	}
 	return text
 }
 
-// What is not there is not right either.
-func TestNothingToLookAtIsNoPass(t *testing.T) {
-	state := func(tree *vet.Tree, id string) (State, string) {
+func TestItemWithoutEvidenceIsNotChecked(t *testing.T) {
+	state := func(tree *vet.Tree, id string) (check.State, string) {
 		for _, c := range New(Scope{Patterns: []string{"."}}, Code(tree), nil).Chapters {
 			for _, i := range c.Items {
 				if i.ID == id {
@@ -100,16 +99,16 @@ func TestNothingToLookAtIsNoPass(t *testing.T) {
 	for _, c := range []struct {
 		tree   *vet.Tree
 		item   string
-		state  State
+		state  check.State
 		reason string
 	}{
-		{none, "B1", NotChecked, "no lock was recognised in the code"},
-		{taken, "B1", Pass, ""},
-		{taken, "B2", NotChecked, "no lock is released in the code"},
-		{taken, "D1", NotChecked, "no lock is renewed in the code"},
-		{held, "B2", Pass, ""},
-		{held, "D1", Pass, ""},
-		{held, "E1", NotChecked, "needs --coordinator URL"},
+		{none, "B1", check.NotChecked, "no lock was recognized in the code"},
+		{taken, "B1", check.Pass, ""},
+		{taken, "B2", check.NotChecked, "no lock is released in the code"},
+		{taken, "D1", check.NotChecked, "no lock is renewed in the code"},
+		{held, "B2", check.Pass, ""},
+		{held, "D1", check.Pass, ""},
+		{held, "E1", check.NotChecked, "needs --coordinator URL"},
 	} {
 		if s, reason := state(c.tree, c.item); s != c.state || reason != c.reason {
 			t.Errorf("%s with %v: %s (%s); want %s (%s)", c.item, c.tree.Locks, s, reason, c.state, c.reason)

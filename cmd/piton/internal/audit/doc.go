@@ -1,7 +1,6 @@
-// Package audit goes through the checklist of a system with distributed locks, and reports.
+// Package audit builds the report of piton audit.
 //
-// What looks at something, a rule on code or a question to a server, returns a [Result] for
-// each of its checks; a [Check] names its item of the [Checklist]. An item fails if one of
-// its checks fails, passes if at least one passed and none failed, and is otherwise not
-// checked.
+// Results come from Go source ([Code]), configuration files ([Files]) and running servers
+// ([Targets.Check]). [New] groups them under the items of the [Checklist], and [Report] renders
+// them. An item fails if any of its checks fails, and otherwise passes if at least one passed.
 package audit

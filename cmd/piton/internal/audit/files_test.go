@@ -35,19 +35,19 @@ func TestFiles(t *testing.T) {
 	for _, r := range results {
 		got = append(got, fmt.Sprintf("%s %s %s", r.Item, r.State, r.Reason))
 		for _, f := range r.Findings {
-			got = append(got, f.Place()+" "+f.Message[:min(len(f.Message), 34)])
+			got = append(got, f.Location()+" "+f.Message[:min(len(f.Message), 34)])
 		}
 	}
 	want := []string{
-		"E1 fail ", "deploy/compose.yaml:3:29 maxmemory-policy volatile-lru, so ",
-		"E2 fail ", "redis.conf:3:1 appendonly no, so that a restart f",
+		"E1 fail ", "deploy/compose.yaml:3:29 maxmemory-policy volatile-lru; a f",
+		"E2 fail ", "redis.conf:3:1 appendonly no; a restart loses hel",
 		"E2 pass synchronous_commit = on in deploy/postgresql.conf:1",
-		"E7 fail ", "migrations/1.sql:4:2 last_fencing_token INT, in which t",
+		"E7 fail ", "migrations/1.sql:4:2 last_fencing_token INT; most coord",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}
 	if none, err := Files(t.TempDir()); err != nil || len(none) != 0 {
-		t.Errorf("an empty folder: %v, %v", none, err)
+		t.Errorf("empty directory: %v, %v", none, err)
 	}
 }

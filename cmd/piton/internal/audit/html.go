@@ -6,45 +6,51 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
 //go:embed report.html
 var page string
 
 var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
-	"step": func(s string) step {
-		who, what, _ := strings.Cut(s, "  ")
-		if len(who) != 1 {
-			return step{What: strings.TrimSpace(s)}
-		}
-		return step{who, what}
-	},
-	"groups": func(i Item) []Group { groups, _ := i.Groups(); return groups },
-	"known":  func(i Item) int { _, known := i.Groups(); return known },
-	"advice": func(f Finding) []string { text, code := f.Advice(); return []string{text, code} },
-	"trim":   strings.TrimSpace,
-	"upper":  upper,
-	"count":  count,
-	"source": func(s string) source {
-		if title, url, ok := strings.Cut(s, ": http"); ok {
-			return source{title, "http" + url}
-		}
-		if strings.HasPrefix(s, "http") {
-			return source{"Explained, with examples", s}
-		}
-		return source{Title: s}
-	},
+	"step":       parseStep,
+	"source":     parseSource,
+	"fix":        parseFix,
+	"trim":       strings.TrimSpace,
+	"capitalize": capitalize,
+	"count":      check.Count,
 }).Parse(page))
 
-// A step is one line of an interleaving: A, B or C, and what that does; or nobody, and what happens.
-type step struct{ Who, What string }
+// A step is one line of an interleaving. Actor is a letter, or empty for an external event.
+type step struct{ Actor, Action string }
 
-type source struct{ Title, URL string }
+func parseStep(s string) step {
+	actor, action, _ := strings.Cut(s, "  ")
+	if len(actor) != 1 {
+		return step{Action: strings.TrimSpace(s)}
+	}
+	return step{actor, action}
+}
 
-// HTML writes r as one page that needs no other file, for screens and paper.
+type link struct{ Title, URL string }
+
+func parseSource(s string) link {
+	if title, url, ok := strings.Cut(s, ": http"); ok {
+		return link{title, "http" + url}
+	}
+	if strings.HasPrefix(s, "http") {
+		return link{"Explanation and examples", s}
+	}
+	return link{Title: s}
+}
+
+// HTML writes r as a self-contained, printable page.
 func (r *Report) HTML(out io.Writer, now time.Time) error {
+	open := len(r.NewFindings(check.Note))
 	return pageTemplate.Execute(out, map[string]any{
 		"Report": r, "When": now.UTC().Format("2006-01-02 15:04 MST"),
-		"Pass": r.Count(Pass), "Fail": r.Count(Fail), "NotChecked": r.Count(NotChecked), "Open": len(r.Open(Note)), "Known": len(r.Findings()) - len(r.Open(Note)),
+		"Pass": r.Count(check.Pass), "Fail": r.Count(check.Fail), "NotChecked": r.Count(check.NotChecked),
+		"Open": open, "Known": len(r.Findings()) - open,
 	})
 }

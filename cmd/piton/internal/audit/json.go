@@ -3,21 +3,24 @@ package audit
 import (
 	"encoding/json"
 	"io"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
-// JSON writes r as one object, with what came of it all first.
+// JSON writes r as one object that starts with the totals.
 func (r *Report) JSON(out io.Writer) error {
-	findings := map[Severity]int{}
-	open := r.Open(Note)
-	for _, s := range severities {
-		findings[s] = severe(open, s)
-	}
+	open := r.NewFindings(check.Note)
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false)
 	return e.Encode(struct {
-		Findings map[Severity]int `json:"findings"` // that no baseline knows
-		Known    int              `json:"known"`
-		Items    map[string]int   `json:"items"`
+		Findings map[check.Severity]int `json:"findings"` // not counting the baseline
+		Known    int                    `json:"known"`
+		Items    map[string]int         `json:"items"`
 		*Report
-	}{findings, len(r.Findings()) - len(open), map[string]int{"pass": r.Count(Pass), "fail": r.Count(Fail), "not_checked": r.Count(NotChecked)}, r})
+	}{
+		Findings: countBySeverity(open),
+		Known:    len(r.Findings()) - len(open),
+		Items:    map[string]int{"pass": r.Count(check.Pass), "fail": r.Count(check.Fail), "not_checked": r.Count(check.NotChecked)},
+		Report:   r,
+	})
 }

@@ -4,30 +4,28 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
-// Markdown writes r as the comment of a review, or the summary of a job, can have it.
+// Markdown writes r for a pull request comment or a CI job summary.
 func (r *Report) Markdown(out io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Lock audit\n\n%s\n\n%s\n\n", escape(r.Summary()), escape("Looked at: "+r.Scope.String()+"."))
+	fmt.Fprintf(&b, "# Lock audit\n\n%s\n\n%s\n\n", escape(r.Summary()), escape("Scope: "+r.Scope.String()+"."))
 	b.WriteString("| | Item | State | |\n|---|---|---|---|\n")
-	for _, c := range r.Chapters {
-		for _, i := range c.Items {
-			state, note := string(i.State), i.Reason
-			if i.State == Fail {
-				state, note = "**FAIL**", count(len(i.Findings()), "finding")
-			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", i.ID, escape(i.Title), state, escape(note))
+	for _, i := range r.items() {
+		state, note := string(i.State), i.Reason
+		if i.State == check.Fail {
+			state, note = "**FAIL**", check.Count(len(i.Findings()), "finding")
 		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", i.ID, escape(i.Title), state, escape(note))
 	}
-	for _, c := range r.Chapters {
-		for _, i := range c.Items {
-			i.markdown(&b)
-		}
+	for _, i := range r.items() {
+		i.writeMarkdown(&b)
 	}
-	if len(r.Missed) > 0 {
-		b.WriteString("\n## Not seen, or only in part\n\n")
-		for _, m := range r.Missed {
+	if len(r.Gaps) > 0 {
+		b.WriteString("\n## Not fully audited\n\n")
+		for _, m := range r.Gaps {
 			fmt.Fprintf(&b, "* %s\n", escape(m.String()))
 		}
 	}
@@ -35,35 +33,33 @@ func (r *Report) Markdown(out io.Writer) error {
 	return err
 }
 
-func (i Item) markdown(b *strings.Builder) {
-	if i.State != Fail {
+func (i Item) writeMarkdown(b *strings.Builder) {
+	if i.State != check.Fail {
 		return
 	}
 	fmt.Fprintf(b, "\n## %s %s\n", i.ID, escape(i.Title))
-	groups, known := i.Groups()
-	for _, g := range groups {
+	for _, g := range i.Groups() {
 		b.WriteString("\n")
 		for _, f := range g.Findings {
-			fmt.Fprintf(b, "* `%s` **%s**: %s (%s)\n", f.Place(), f.Level(), escape(f.Message), g.ID)
+			fmt.Fprintf(b, "* `%s` **%s**: %s (%s)\n", f.Location(), f.Level(), escape(f.Message), g.ID)
 		}
 		if len(g.Interleaving) > 0 {
 			fmt.Fprintf(b, "\n```\n%s\n```\n", strings.Join(g.Interleaving, "\n"))
 		}
-		fmt.Fprintf(b, "\n%s\n\n%s\n", g.markdownAdvice(), g.Source)
+		fmt.Fprintf(b, "\n%s\n\n%s\n", parseFix(g.Fix).markdown(), g.Source)
 	}
-	if known > 0 {
-		fmt.Fprintf(b, "\n%s in the baseline.\n", count(known, "finding"))
+	if known := i.Known(); known > 0 {
+		fmt.Fprintf(b, "\n%s in the baseline.\n", check.Count(known, "finding"))
 	}
 }
 
-func (f Finding) markdownAdvice() string {
-	text, code := f.Advice()
-	text = "Instead: " + escape(text)
-	if code != "" {
-		text += "\n\n```\n" + code + "\n```"
+func (f fix) markdown() string {
+	text := "Fix: " + escape(f.Text)
+	if f.Code != "" {
+		text += "\n\n```\n" + f.Code + "\n```"
 	}
 	return text
 }
 
-// escape keeps text from being taken for markup, also within a table.
+// escape quotes Markdown syntax, including the cell separator of tables.
 var escape = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "_", `\_`, "`", "\\`", "<", "&lt;", "[", `\[`, "\n", " ").Replace

@@ -3,83 +3,85 @@ package audit
 import (
 	"slices"
 	"strings"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
-// A Report is what came of an audit, in the order of the [Checklist].
+// A Report is the outcome of an audit, in the order of the [Checklist].
 type Report struct {
 	Scope    Scope     `json:"scope"`
 	Chapters []Chapter `json:"checklist"`
-	Missed   []Missed  `json:"missed,omitempty"` // what could not be looked at, or only in part
+	Gaps     []Gap     `json:"missed,omitempty"`
 }
 
-// A Scope is what an audit looked at. What is empty was not asked for.
+// A Scope records what an audit was asked to examine.
 type Scope struct {
-	Patterns    []string `json:"patterns,omitempty"`    // of packages
-	Packages    int      `json:"packages,omitempty"`    // how many these are
-	Locks       []Lock   `json:"locks,omitempty"`       // that were recognised in them
-	Coordinator string   `json:"coordinator,omitempty"` // URLs without passwords
-	Storage     string   `json:"storage,omitempty"`
+	Patterns    []string `json:"patterns,omitempty"` // package patterns
+	Packages    int      `json:"packages,omitempty"` // the number of matching packages
+	Locks       []Lock   `json:"locks,omitempty"`
+	Coordinator string   `json:"coordinator,omitempty"` // redacted URL
+	Storage     string   `json:"storage,omitempty"`     // redacted URL
 	Tables      []string `json:"tables,omitempty"`
 }
 
-// A Lock is one that the code takes, and where it is first used.
+// A Lock is a lock that was recognized in the code.
 type Lock struct {
-	Key   string `json:"key"` // as far as it is known
-	Place string `json:"place"`
+	Key      string `json:"key"`   // the statically known part
+	Location string `json:"place"` // of its first use
 }
 
-// A Missed is something that could not be looked at, or only in part.
-type Missed struct {
-	What   string `json:"what,omitempty"` // a package, for example; empty where the reason names it
+// A Gap is something that could not be fully audited.
+type Gap struct {
+	What   string `json:"what,omitempty"` // such as a package; empty if Reason names it
 	Reason string `json:"reason"`         // one line, without passwords
 }
 
-// A Chapter is one part of the report.
+// A Chapter is a group of related items.
 type Chapter struct {
 	ID    string `json:"id"`
 	Title string `json:"title"`
 	Items []Item `json:"items"`
 }
 
-// An Item is one line of the checklist, with what came of its checks.
+// An Item is one requirement of the checklist, with the results of its checks.
 type Item struct {
-	ID      string   `json:"id"`
-	Title   string   `json:"title"` // what is so where it passes
-	State   State    `json:"state"`
-	Reason  string   `json:"reason,omitempty"` // for what passes or was not checked
-	Results []Result `json:"checks,omitempty"`
+	ID      string         `json:"id"`
+	Title   string         `json:"title"`
+	State   check.State    `json:"state"`
+	Reason  string         `json:"reason,omitempty"` // empty if the item fails
+	Results []check.Result `json:"checks,omitempty"`
 
-	by by
+	inputs inputs // where evidence for the item can come from
 }
 
-// New sorts results into the checklist.
-func New(scope Scope, results []Result, missed []Missed) *Report {
-	r := &Report{Scope: scope, Missed: missed}
+// New returns a report that groups results by checklist item.
+func New(scope Scope, results []check.Result, gaps []Gap) *Report {
+	r := &Report{Scope: scope, Gaps: gaps}
 	for _, chapter := range Checklist {
 		chapter.Items = slices.Clone(chapter.Items)
 		for i := range chapter.Items {
 			item := &chapter.Items[i]
 			for _, result := range results {
 				if result.Item == item.ID {
-					result.Findings = slices.Clone(result.Findings) // which Know marks
+					result.Findings = slices.Clone(result.Findings) // ApplyBaseline modifies them
 					item.Results = append(item.Results, result)
 				}
 			}
-			item.judge(scope)
+			item.summarize(scope)
 		}
 		r.Chapters = append(r.Chapters, chapter)
 	}
 	return r
 }
 
-// judge says what the checks of an item come to.
-func (i *Item) judge(scope Scope) {
-	reasons := map[State][]string{}
-	states := map[State]bool{}
+// summarize derives the state and reason of i from its results.
+func (i *Item) summarize(scope Scope) {
+	reasons := map[check.State][]string{}
+	states := map[check.State]bool{}
 	for _, r := range i.Results {
 		states[r.State] = true
 		reason := r.Reason
-		if r.State == NotChecked && reason != "" {
+		if r.State == check.NotChecked && reason != "" {
 			reason = "not checked: " + reason
 		}
 		if reason != "" && !slices.Contains(reasons[r.State], reason) {
@@ -87,88 +89,105 @@ func (i *Item) judge(scope Scope) {
 		}
 	}
 	switch {
-	case states[Fail]:
-		i.State = Fail
-	case states[Pass]:
-		i.State, i.Reason = Pass, strings.Join(append(reasons[Pass], reasons[NotChecked]...), "; ")
-	case states[NotChecked]:
-		i.State, i.Reason = NotChecked, strings.ReplaceAll(strings.Join(reasons[NotChecked], "; "), "not checked: ", "")
+	case states[check.Fail]:
+		i.State = check.Fail
+	case states[check.Pass]:
+		i.State, i.Reason = check.Pass, strings.Join(append(reasons[check.Pass], reasons[check.NotChecked]...), "; ")
+	case states[check.NotChecked]:
+		i.State, i.Reason = check.NotChecked, strings.ReplaceAll(strings.Join(reasons[check.NotChecked], "; "), "not checked: ", "")
 	default:
-		i.State, i.Reason = NotChecked, i.needs(scope)
+		i.State, i.Reason = check.NotChecked, i.missingInputs(scope)
 	}
 }
 
-// Findings are those of an item, in the order of its checks.
-func (i Item) Findings() []Finding {
-	var all []Finding
+// Findings returns the findings of all checks of i.
+func (i Item) Findings() []check.Finding {
+	var all []check.Finding
 	for _, r := range i.Results {
 		all = append(all, r.Findings...)
 	}
 	return all
 }
 
-// Count says how many items are in a state.
-func (r *Report) Count(s State) int {
-	n := 0
+// Known returns the number of findings of i that are in the baseline.
+func (i Item) Known() int {
+	return len(slices.DeleteFunc(i.Findings(), func(f check.Finding) bool { return !f.Known }))
+}
+
+func (r *Report) items() (items []Item) {
 	for _, c := range r.Chapters {
-		for _, i := range c.Items {
-			if i.State == s {
-				n++
+		items = append(items, c.Items...)
+	}
+	return items
+}
+
+func (r *Report) forEachFinding(f func(check.Check, *check.Finding)) {
+	for _, item := range r.items() {
+		for _, result := range item.Results {
+			for i := range result.Findings {
+				f(result.Check, &result.Findings[i])
 			}
 		}
 	}
-	return n
 }
 
-// Findings are all of the report.
-func (r *Report) Findings() []Finding {
-	var all []Finding
-	for _, c := range r.Chapters {
-		for _, i := range c.Items {
-			all = append(all, i.Findings()...)
-		}
-	}
+// Count returns the number of items in state s.
+func (r *Report) Count(s check.State) int {
+	return len(slices.DeleteFunc(r.items(), func(i Item) bool { return i.State != s }))
+}
+
+// Findings returns all findings, including those in the baseline.
+func (r *Report) Findings() (all []check.Finding) {
+	r.forEachFinding(func(_ check.Check, f *check.Finding) { all = append(all, *f) })
 	return all
 }
 
-// Open are the findings as severe as least, or more, that no baseline knows.
-func (r *Report) Open(least Severity) []Finding {
-	return slices.DeleteFunc(r.Findings(), func(f Finding) bool { return f.Known || !f.Severity.AtLeast(least) })
+// NewFindings returns the findings of at least the given severity that are not in the baseline.
+func (r *Report) NewFindings(threshold check.Severity) []check.Finding {
+	return slices.DeleteFunc(r.Findings(), func(f check.Finding) bool { return f.Known || !f.Severity.AtLeast(threshold) })
 }
 
-// Groups are the findings of i that no baseline knows, those together that one explanation
-// will do for. Known is how many there are besides.
-func (i Item) Groups() (groups []Group, known int) {
+func countBySeverity(findings []check.Finding) map[check.Severity]int {
+	counts := map[check.Severity]int{check.Error: 0, check.Warning: 0, check.Note: 0}
+	for _, f := range findings {
+		counts[f.Severity]++
+	}
+	return counts
+}
+
+// A Group is a run of findings of one check that share an explanation.
+type Group struct {
+	check.Check
+	check.Finding // the first one, which supplies the explanation
+	Findings      []check.Finding
+}
+
+// Groups returns the findings of i that are not in the baseline.
+func (i Item) Groups() (groups []Group) {
 	for _, r := range i.Results {
 		first := len(groups)
 		for _, f := range r.Findings {
-			last := len(groups) - 1
-			switch {
-			case f.Known:
-				known++
-			case last >= first && f.alike(groups[last].Findings[0]):
+			if f.Known {
+				continue
+			}
+			if last := len(groups) - 1; last >= first && groups[last].explains(f) {
 				groups[last].Findings = append(groups[last].Findings, f)
-			default:
-				groups = append(groups, Group{r.Check, f, []Finding{f}})
+			} else {
+				groups = append(groups, Group{r.Check, f, []check.Finding{f}})
 			}
 		}
 	}
-	return groups, known
+	return groups
 }
 
-// A Group has findings of one check that fail in the same way: as Finding says.
-type Group struct {
-	Check
-	Finding
-	Findings []Finding
+func (g Group) explains(f check.Finding) bool {
+	return slices.Equal(f.Interleaving, g.Interleaving) && f.Fix == g.Fix && f.Source == g.Source
 }
 
-func (f Finding) alike(g Finding) bool {
-	return slices.Equal(f.Interleaving, g.Interleaving) && f.Instead == g.Instead && f.Source == g.Source
-}
+// A fix is the advice of a finding, split into prose and optional code.
+type fix struct{ Text, Code string }
 
-// Advice is what to do instead, and the code for it, if any.
-func (f Finding) Advice() (text, code string) {
-	text, code, _ = strings.Cut(f.Instead, "\n\n")
-	return text, code
+func parseFix(s string) fix {
+	text, code, _ := strings.Cut(s, "\n\n")
+	return fix{text, code}
 }

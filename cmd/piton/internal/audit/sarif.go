@@ -12,37 +12,34 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/vet"
 )
 
-// object is one of SARIF: what the schema calls a name, and what it is.
+// object is a JSON object.
 type object map[string]any
 
-// SARIF writes r in the version 2.1.0 of that format. Findings on servers have no location
-// there: GitHub refuses a file with one that is no place in a file.
+// SARIF writes r in SARIF 2.1.0. Findings on servers get no location, because GitHub rejects
+// uploads with locations that are not in a file.
 func (r *Report) SARIF(out io.Writer) error {
-	rules, index := []object{}, map[string]int{}
-	results, seen := []object{}, map[string]int{}
-	items := []object{}
-	for _, chapter := range r.Chapters {
-		for _, item := range chapter.Items {
-			items = append(items, object{"id": item.ID, "title": item.Title, "state": item.State, "reason": item.Reason})
-			for _, result := range item.Results {
-				index[result.ID] = len(rules)
-				rules = append(rules, result.sarif())
-				for _, f := range result.Findings {
-					line := f.baseline(result.Check)
-					seen[line]++
-					one := f.sarif(result.Check)
-					one["ruleIndex"] = index[result.ID]
-					one["partialFingerprints"] = object{"piton/v1": fingerprint(line, seen[line])}
-					results = append(results, one)
-				}
+	rules, results, items := []object{}, []object{}, []object{}
+	occurrences := map[string]int{}
+	for _, item := range r.items() {
+		items = append(items, object{"id": item.ID, "title": item.Title, "state": item.State, "reason": item.Reason})
+		for _, result := range item.Results {
+			rules = append(rules, sarifRule(result.Check))
+			for _, f := range result.Findings {
+				key := baselineKey(result.Check, f)
+				occurrences[key]++
+				entry := sarifResult(result.Check, f)
+				entry["ruleIndex"] = len(rules) - 1
+				entry["partialFingerprints"] = object{"piton/v1": fingerprint(key, occurrences[key])}
+				results = append(results, entry)
 			}
 		}
 	}
 	notes := []object{}
-	for _, m := range r.Missed {
+	for _, m := range r.Gaps {
 		notes = append(notes, object{"level": "warning", "message": object{"text": m.String()}})
 	}
 	e := json.NewEncoder(out)
@@ -61,25 +58,24 @@ func (r *Report) SARIF(out io.Writer) error {
 	})
 }
 
-// sarif describes the check, which SARIF calls a rule.
-func (r Result) sarif() object {
+func sarifRule(c check.Check) object {
 	rule := object{
-		"id": r.ID, "shortDescription": object{"text": upper(r.Title)},
-		"properties": object{"tags": []string{"locks", r.Item}},
+		"id": c.ID, "shortDescription": object{"text": capitalize(c.Title)},
+		"properties": object{"tags": []string{"locks", c.Item}},
 	}
-	if known := vet.Find(r.ID); known != nil {
-		rule["name"] = known.Name
-		rule["helpUri"] = known.URL()
-		rule["defaultConfiguration"] = object{"level": known.Severity()}
+	if r := vet.Find(c.ID); r != nil {
+		rule["name"] = r.Name
+		rule["helpUri"] = r.URL()
+		rule["defaultConfiguration"] = object{"level": r.Severity()}
 		rule["help"] = object{
-			"text":     fmt.Sprintf("%s\n\nHow it fails:\n\n%s\n\nInstead: %s", known.Why, known.Fails, known.Instead),
-			"markdown": fmt.Sprintf("%s\n\n```\n%s\n```\n\n%s", known.Why, known.Fails, Finding{Instead: known.Instead}.markdownAdvice()),
+			"text":     fmt.Sprintf("%s\n\nHow it fails:\n\n%s\n\nFix: %s", r.Why, r.Fails, r.Instead),
+			"markdown": fmt.Sprintf("%s\n\n```\n%s\n```\n\n%s", r.Why, r.Fails, parseFix(r.Instead).markdown()),
 		}
 	}
 	return rule
 }
 
-func (f Finding) sarif(c Check) object {
+func sarifResult(c check.Check, f check.Finding) object {
 	text := f.Message
 	if f.File == "" {
 		text = f.Where + ": " + text
@@ -91,7 +87,7 @@ func (f Finding) sarif(c Check) object {
 	if f.File != "" {
 		result["locations"] = []object{{"physicalLocation": object{
 			"artifactLocation": artifact(f.File),
-			"region":           object{"startLine": f.Line, "startColumn": f.utf16Column()},
+			"region":           object{"startLine": f.Line, "startColumn": utf16Column(f)},
 		}}}
 	}
 	if f.Known {
@@ -100,7 +96,7 @@ func (f Finding) sarif(c Check) object {
 	return result
 }
 
-// artifact names a file as a URI: one outside of the folder of the audit with its whole path.
+// artifact returns the location of a file. Files outside the audited directory are absolute.
 func artifact(file string) object {
 	if path.IsAbs(file) {
 		return object{"uri": (&url.URL{Scheme: "file", Path: file}).String()}
@@ -108,19 +104,19 @@ func artifact(file string) object {
 	return object{"uri": (&url.URL{Path: file}).String(), "uriBaseId": "%SRCROOT%"}
 }
 
-// utf16Column is the column as SARIF counts: Column counts bytes.
-func (f Finding) utf16Column() int {
+// utf16Column converts the byte column of f to UTF-16 code units.
+func utf16Column(f check.Finding) int {
 	before := f.Text[:min(max(f.Column-1, 0), len(f.Text))]
 	return cmp.Or(len(utf16.Encode([]rune(before))), f.Column-1) + 1
 }
 
-// fingerprint knows a finding again when the code around it has moved.
-func fingerprint(line string, n int) string {
-	sum := sha256.Sum256([]byte(line))
+// fingerprint identifies the nth finding with a baseline key, even after the code moves.
+func fingerprint(key string, n int) string {
+	sum := sha256.Sum256([]byte(key))
 	return fmt.Sprintf("%s:%d", hex.EncodeToString(sum[:8]), n)
 }
 
-func upper(s string) string {
+func capitalize(s string) string {
 	if s == "" {
 		return s
 	}

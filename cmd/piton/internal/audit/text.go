@@ -5,26 +5,27 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/pitonlock/piton/internal/check"
 )
 
-// Text writes r for people and for editors, which find FILE:LINE:COLUMN at the beginning of
-// a line.
+// Text writes r for a terminal. Findings start with FILE:LINE:COLUMN, which editors recognize.
 func (r *Report) Text(out io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Audit of %s\n", r.Scope)
 	for _, c := range r.Chapters {
-		if why, same := c.unchecked(); same {
-			fmt.Fprintf(&b, "\n%s  %s: not checked (%s)\n", c.ID, c.Title, why)
+		if reason, ok := c.missingInputs(); ok {
+			fmt.Fprintf(&b, "\n%s  %s: not checked (%s)\n", c.ID, c.Title, reason)
 			continue
 		}
 		fmt.Fprintf(&b, "\n%s  %s\n", c.ID, c.Title)
 		for _, i := range c.Items {
-			i.text(&b)
+			i.writeText(&b)
 		}
 	}
-	if len(r.Missed) > 0 {
-		b.WriteString("\nNot seen, or only in part:\n")
-		for _, m := range r.Missed {
+	if len(r.Gaps) > 0 {
+		b.WriteString("\nNot fully audited:\n")
+		for _, m := range r.Gaps {
 			fmt.Fprintf(&b, "  %s\n", m)
 		}
 	}
@@ -33,15 +34,16 @@ func (r *Report) Text(out io.Writer) error {
 	return err
 }
 
-// unchecked says what nobody named for c, if that is the same for all of it.
-func (c Chapter) unchecked() (why string, same bool) {
-	why = c.Items[0].Reason
-	return why, strings.HasPrefix(why, "needs ") && !slices.ContainsFunc(c.Items, func(i Item) bool { return i.State != NotChecked || i.Reason != why })
+// missingInputs reports whether all items of c were skipped for lack of the same input.
+func (c Chapter) missingInputs() (reason string, ok bool) {
+	reason = c.Items[0].Reason
+	differs := func(i Item) bool { return i.State != check.NotChecked || i.Reason != reason }
+	return reason, strings.HasPrefix(reason, "needs ") && !slices.ContainsFunc(c.Items, differs)
 }
 
-func (i Item) text(b *strings.Builder) {
+func (i Item) writeText(b *strings.Builder) {
 	word := string(i.State)
-	if i.State == Fail {
+	if i.State == check.Fail {
 		word = "FAIL"
 	}
 	fmt.Fprintf(b, "%s  %-11s  %s", i.ID, word, i.Title)
@@ -49,46 +51,37 @@ func (i Item) text(b *strings.Builder) {
 		fmt.Fprintf(b, " (%s)", i.Reason)
 	}
 	b.WriteString("\n")
-	groups, known := i.Groups()
-	for _, g := range groups {
+	for _, g := range i.Groups() {
 		for _, f := range g.Findings {
-			fmt.Fprintf(b, "%s: %s: %s (%s)\n", f.Place(), f.Level(), f.Message, g.ID)
+			fmt.Fprintf(b, "%s: %s: %s (%s)\n", f.Location(), f.Level(), f.Message, g.ID)
 		}
 		for _, step := range g.Interleaving {
 			fmt.Fprintf(b, "        %s\n", step)
 		}
-		text, code := g.Advice()
-		fmt.Fprintf(b, "    Instead: %s\n", strings.ReplaceAll(text, "\n", " "))
-		if code != "" {
-			fmt.Fprintf(b, "        %s\n", strings.ReplaceAll(code, "\n", "\n        "))
+		fix := parseFix(g.Fix)
+		fmt.Fprintf(b, "    Fix: %s\n", strings.ReplaceAll(fix.Text, "\n", " "))
+		if fix.Code != "" {
+			fmt.Fprintf(b, "        %s\n", strings.ReplaceAll(fix.Code, "\n", "\n        "))
 		}
 		fmt.Fprintf(b, "    %s\n", g.Source)
 	}
-	if known > 0 {
-		fmt.Fprintf(b, "    %s in the baseline\n", count(known, "finding"))
+	if known := i.Known(); known > 0 {
+		fmt.Fprintf(b, "    %s in the baseline\n", check.Count(known, "finding"))
 	}
 }
 
-// Level is the severity, with what there is of doubt.
-func (f Finding) Level() string {
-	if f.Confidence == Likely {
-		return "likely " + string(f.Severity)
+func (g Gap) String() string {
+	if g.What == "" {
+		return g.Reason
 	}
-	return string(f.Severity)
+	return g.What + ": " + g.Reason
 }
 
-func (m Missed) String() string {
-	if m.What == "" {
-		return m.Reason
-	}
-	return m.What + ": " + m.Reason
-}
-
-// String names what was looked at.
+// String lists what was audited.
 func (s Scope) String() string {
 	var all []string
 	if s.Patterns != nil {
-		all = append(all, strings.Join(s.Patterns, " ")+" ("+count(s.Packages, "package")+", "+count(len(s.Locks), "lock")+")")
+		all = append(all, strings.Join(s.Patterns, " ")+" ("+check.Count(s.Packages, "package")+", "+check.Count(len(s.Locks), "lock")+")")
 	}
 	if s.Coordinator != "" {
 		all = append(all, "the coordinator "+s.Coordinator)
@@ -103,31 +96,23 @@ func (s Scope) String() string {
 	return strings.Join(all, ", ")
 }
 
-// Summary is one line that says what came of it all.
+// Summary returns the totals in one line.
 func (r *Report) Summary() string {
-	all, open := len(r.Findings()), r.Open(Note)
+	open := r.NewFindings(check.Note)
 	text := "No findings"
 	if len(open) > 0 {
-		text = count(len(open), "finding") + " ("
-		for _, s := range []Severity{Error, Warning, Note} {
-			if some := severe(open, s); some > 0 {
-				text += count(some, string(s)) + ", "
+		var parts []string
+		counts := countBySeverity(open)
+		for _, s := range check.Severities {
+			if counts[s] > 0 {
+				parts = append(parts, check.Count(counts[s], string(s)))
 			}
 		}
-		text = strings.TrimSuffix(text, ", ") + ")"
+		text = check.Count(len(open), "finding") + " (" + strings.Join(parts, ", ") + ")"
 	}
-	if all > len(open) {
-		text += fmt.Sprintf(", and %d in the baseline", all-len(open))
+	if known := len(r.Findings()) - len(open); known > 0 {
+		text += fmt.Sprintf(", and %d in the baseline", known)
 	}
-	return fmt.Sprintf("%s. Of %d items %d pass, %d fail, %d were not checked.", text, r.Count(Pass)+r.Count(Fail)+r.Count(NotChecked), r.Count(Pass), r.Count(Fail), r.Count(NotChecked))
-}
-
-func severe(all []Finding, s Severity) int {
-	n := 0
-	for _, f := range all {
-		if f.Severity == s {
-			n++
-		}
-	}
-	return n
+	return fmt.Sprintf("%s. Of %d items, %d pass, %d fail and %d were not checked.",
+		text, len(r.items()), r.Count(check.Pass), r.Count(check.Fail), r.Count(check.NotChecked))
 }

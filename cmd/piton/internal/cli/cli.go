@@ -51,7 +51,7 @@ func Main(version string) {
 	if proving() {
 		return
 	}
-	vetting()
+	runIfVetTool()
 
 	log.SetOutput(io.Discard) // net/http and the drivers log errors that they also return
 	hidePasswords()
