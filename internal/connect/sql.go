@@ -79,7 +79,7 @@ func MigrationError(db *sql.DB, role Role, url string, err error) error {
 	if readOnly := ReadOnlyError(role, url, err); readOnly != nil {
 		return readOnly
 	}
-	table, grants := "piton_marks", "SELECT, INSERT and UPDATE on piton_marks"
+	table, grants := "piton_marks", "SELECT, INSERT and UPDATE on piton_marks and piton_commits"
 	if role == Coordinator {
 		table = "piton_locks"
 		grants = "SELECT, INSERT, UPDATE and DELETE on piton_locks and SELECT and UPDATE on piton_floor"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/lockbreak"
+	"github.com/pitonlock/piton/internal/connect"
 )
 
 type breakCmd struct {
@@ -78,7 +78,7 @@ func (c *breakCmd) Run(ctx context.Context) error {
 		return usagef("coordinator %s cannot break the locks of other processes", b.Redacted)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, backend.ReachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
 	attempt, err := lockbreak.Break(ctx, coordinator, c.Lock, token, func(a lockbreak.Attempt) error {
 		return log.Append(breakEntry{lockbreak.NewStamp(), b.Redacted, newBreakJSON(a)})
@@ -95,11 +95,11 @@ func (c *breakCmd) Run(ctx context.Context) error {
 	return c.print(b, attempt)
 }
 
-func (c *breakCmd) print(b backend.Backend, a lockbreak.Attempt) error {
+func (c *breakCmd) print(b connect.Conn, a lockbreak.Attempt) error {
 	state := "free"
 	if h := a.Holder; h != nil {
 		remaining := h.Remaining
-		if b.Traits.Twice { // only a lower bound, so leave it out
+		if b.DoubleTTL { // only a lower bound, so leave it out
 			remaining = 0
 		}
 		state = "held " + describeHolder(h.Owner, h.Token, remaining) + describeHeartbeat(*h)

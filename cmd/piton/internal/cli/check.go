@@ -6,8 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/conformance"
+	"github.com/pitonlock/piton/internal/connect"
+	"github.com/pitonlock/piton/internal/redact"
 	"github.com/pitonlock/piton/locktest"
 )
 
@@ -46,7 +47,7 @@ type guaranteeJSON struct {
 
 // Run checks the coordinator, and cleans up however the check ends.
 func (c *checkCmd) Run(ctx context.Context) error {
-	if err := backend.Missing("coordinator", c.Coordinator); err != nil {
+	if err := connect.RequireExisting("coordinator", c.Coordinator); err != nil {
 		return openError(err)
 	}
 	conn := connection{c.Coordinator}
@@ -67,7 +68,7 @@ func (c *checkCmd) Run(ctx context.Context) error {
 	err = c.checkAll(ctx, b, harness)
 	if cleanupErr := session.Cleanup(); cleanupErr != nil {
 		say("coordinator %s: the test locks %s* could not be removed: %v",
-			b.Redacted, session.Prefix, backend.Scrub(cleanupErr, c.Coordinator))
+			b.Redacted, session.Prefix, redact.Error(cleanupErr, c.Coordinator))
 		if err == nil {
 			return exitCode(exitUnavailable)
 		}
@@ -75,11 +76,11 @@ func (c *checkCmd) Run(ctx context.Context) error {
 	return err
 }
 
-func (c *checkCmd) checkAll(ctx context.Context, b backend.Backend, h locktest.Harness) (err error) {
-	warnings := append(append([]string{}, b.Warnings...), b.Faults...) // never null in JSON
+func (c *checkCmd) checkAll(ctx context.Context, b connect.Conn, h locktest.Harness) (err error) {
+	warnings := append(append([]string{}, b.Warnings...), b.KnownBugs...) // never null in JSON
 	warnAbout(b, warnings)
 	out := checkJSON{
-		Coordinator: b.Redacted, Passed: true, Warnings: warnings, Tradeoffs: b.Traits.GiveUp,
+		Coordinator: b.Redacted, Passed: true, Warnings: warnings, Tradeoffs: b.TradeOff,
 	}
 	for _, g := range locktest.Guarantees {
 		r := locktest.CheckGuarantee(ctx, g, h)
@@ -100,7 +101,7 @@ func (c *checkCmd) checkAll(ctx context.Context, b backend.Backend, h locktest.H
 				return exitf(codeOf(err), "%v; it went away during %s, so check again", err, g.Name)
 			}
 			_ = probe.Close()
-			result.Error = backend.Scrub(r.Err, c.Coordinator).Error()
+			result.Error = redact.Error(r.Err, c.Coordinator).Error()
 			result.Advice = conformance.Advice(g.Name)
 			out.Passed = false
 		}

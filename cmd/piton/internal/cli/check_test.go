@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/connect"
 	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/locktest"
 )
@@ -81,7 +81,7 @@ func fileWithLocks(t *testing.T) string {
 // tokenOf acquires and releases a lock.
 func tokenOf(t *testing.T, url, lock string) piton.Token {
 	t.Helper()
-	b, err := backend.OpenCoordinator(t.Context(), url)
+	b, err := connect.OpenCoordinator(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func tokenOf(t *testing.T, url, lock string) piton.Token {
 
 func wantNoCheckLocks(t *testing.T, url string) {
 	t.Helper()
-	b, err := backend.OpenCoordinator(t.Context(), url)
+	b, err := connect.OpenCoordinator(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestLongInterruptedCheckCleansUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := open(t)
-			b, err := backend.OpenCoordinator(t.Context(), url)
+			b, err := connect.OpenCoordinator(t.Context(), url)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -158,7 +158,7 @@ func TestLongInterruptedCheckCleansUp(t *testing.T) {
 			servertest.Eventually(t, waitTimeout, func() bool { return held() > 0 }, "a lock of the check")
 			p.signal(os.Interrupt)
 			p.exits(130)
-			kept, err := b.Traces.Kept(t.Context(), "piton-check-")
+			kept, err := b.CountLeftovers(t.Context(), "piton-check-")
 			if n := held(); n+kept > 0 || err != nil {
 				t.Errorf("%d locks are held and %d keys kept, %v; stderr %q", n, kept, err, p.stderr.String())
 			}
@@ -205,7 +205,7 @@ func TestLongCheckOutageIsNotViolation(t *testing.T) {
 	if s := p.stdout.String(); strings.Contains(s, "FAILS") {
 		t.Errorf("stdout: %s", s)
 	}
-	if s := p.stderr.String(); !strings.Contains(s, "does not answer") || !strings.Contains(s, "; it went away during ") || !strings.Contains(s, "could not be removed") {
+	if s := p.stderr.String(); !strings.Contains(s, "is unreachable") || !strings.Contains(s, "; it went away during ") || !strings.Contains(s, "could not be removed") {
 		t.Errorf("stderr: %q", s)
 	}
 }

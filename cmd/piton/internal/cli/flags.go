@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/internal/connect"
+	"github.com/pitonlock/piton/internal/redact"
 )
 
 // This file has the flags and arguments that several subcommands share.
@@ -18,8 +20,8 @@ type connection struct {
 	Coordinator string `env:"PITON_COORDINATOR" placeholder:"URL" help:"Where locks are kept: redis://, redis+sentinel://, redis+cluster://, redlock://, etcd://, consul://, postgres://, mysql:// or sqlite://. Default: a per-user file on this machine."`
 }
 
-func (c connection) open(ctx context.Context) (backend.Backend, error) {
-	b, err := backend.OpenCoordinator(ctx, c.Coordinator)
+func (c connection) open(ctx context.Context) (connect.Conn, error) {
+	b, err := connect.OpenCoordinator(ctx, c.Coordinator)
 	if err != nil {
 		return b, openError(err)
 	}
@@ -28,11 +30,11 @@ func (c connection) open(ctx context.Context) (backend.Backend, error) {
 
 // openExisting is like open but creates no file or table, so that a mistyped URL is an error
 // rather than a coordinator with no locks.
-func (c connection) openExisting(ctx context.Context) (backend.Backend, error) {
-	if err := backend.Missing("coordinator", c.Coordinator); err != nil {
-		return backend.Backend{}, openError(err)
+func (c connection) openExisting(ctx context.Context) (connect.Conn, error) {
+	if err := connect.RequireExisting("coordinator", c.Coordinator); err != nil {
+		return connect.Conn{}, openError(err)
 	}
-	b, err := backend.LookAtCoordinator(ctx, c.Coordinator)
+	b, err := connect.InspectCoordinator(ctx, c.Coordinator)
 	if err != nil {
 		return b, openError(err)
 	}
@@ -48,15 +50,15 @@ func openError(err error) error {
 }
 
 // requestError assigns an exit code to a failed request to an open coordinator.
-func (c connection) requestError(b backend.Backend, err error) error {
-	if readOnly := backend.NoWrites("coordinator", c.Coordinator, err); readOnly != nil {
+func (c connection) requestError(b connect.Conn, err error) error {
+	if readOnly := connect.ReadOnlyError("coordinator", c.Coordinator, err); readOnly != nil {
 		return openError(readOnly)
 	}
 	return exitf(exitUnavailable, "coordinator %s: %v%s",
-		b.Redacted, backend.Scrub(err, c.Coordinator), backend.Advice(err))
+		b.Redacted, redact.Error(err, c.Coordinator), connect.Advice(err))
 }
 
-func warnAbout(b backend.Backend, warnings []string) {
+func warnAbout(b connect.Conn, warnings []string) {
 	for _, warning := range warnings {
 		say("coordinator %s: %s", b.Redacted, warning)
 	}

@@ -5,7 +5,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
@@ -23,9 +23,9 @@ func TestLongMissingPrivilegesAreNamed(t *testing.T) {
 		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", unprivileged}},
 		{code: exitUsage, want: []string{"permission denied for table piton_fences", "GRANT SELECT ON piton_fences, piton_refusals"}, args: []string{"guard", "status", "--storage", unprivileged}},
 		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; connect as the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", unprivileged}},
-		{code: exitUnavailable, want: []string{"guard ", "are there, but this user may not use them; GRANT it SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", unprivileged, "l", "--", "echo", "it ran"}},
-		{code: exitUnavailable, want: []string{"coordinator ", "are there, but this user may not use them; GRANT it SELECT, INSERT, UPDATE and DELETE on piton_locks"}, args: []string{"run", "--coordinator", unprivileged, "l", "--", "echo", "it ran"}},
-		{code: exitUsage, want: []string{"piton: guard ", " takes no writes: ", "or a user whose sessions may write"}, args: []string{"run", "--guard", reader, "l", "--", "echo", "it ran"}},
+		{code: exitUnavailable, want: []string{"guard ", "no access to Piton's tables; grant this user SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", unprivileged, "l", "--", "echo", "it ran"}},
+		{code: exitUnavailable, want: []string{"coordinator ", "no access to Piton's tables; grant this user SELECT, INSERT, UPDATE and DELETE on piton_locks"}, args: []string{"run", "--coordinator", unprivileged, "l", "--", "echo", "it ran"}},
+		{code: exitUsage, want: []string{"piton: guard ", " is read-only: ", "a user who can write"}, args: []string{"run", "--guard", reader, "l", "--", "echo", "it ran"}},
 	})
 }
 
@@ -37,11 +37,11 @@ func TestLongBlockingTransactionIsNamed(t *testing.T) {
 			url, _, _ := server(t)
 			j := newJob(t, url)
 			j.sql(0, "", "-c", "CREATE TABLE a (v int)")
-			db, _, closeDB, err := backend.OpenStorage(t.Context(), url)
+			db, _, err := backend.OpenStorage(t.Context(), url)
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer func() { _ = closeDB() }()
+			defer func() { _ = db.Close() }()
 			tx, err := db.BeginTx(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
@@ -53,7 +53,7 @@ func TestLongBlockingTransactionIsNamed(t *testing.T) {
 				}
 			}
 			oneLineEach(t, []unusable{
-				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait for its end, or end it: "}, args: []string{"run", "--ttl", "10s", "--guard", url, "l", "--", "echo", "it ran"}},
+				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait, or find it "}, args: []string{"run", "--ttl", "10s", "--guard", url, "l", "--", "echo", "it ran"}},
 				{code: exitUnavailable, want: []string{"a transaction that takes long is using the table; nothing was changed, try again"}, args: []string{"guard", "install", "--storage", url, "--table", "a", "--lock", "'a'"}},
 			})
 		})

@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/internal/connect"
+	"github.com/pitonlock/piton/internal/redact"
 	"github.com/pitonlock/piton/internal/sqlerr"
 	"github.com/pitonlock/piton/sqlfence"
 	"github.com/pitonlock/piton/sqlguard"
@@ -42,14 +44,14 @@ func (s storageFlag) withFences(ctx context.Context, use func(*sqlfence.Fences) 
 
 // withDB opens the database, calls use, and assigns an exit code to its error.
 func (s storageFlag) withDB(ctx context.Context, use func(*sql.DB, sqlguard.Dialect) error) error {
-	if err := backend.Missing("storage", s.Storage); err != nil {
+	if err := connect.RequireExisting("storage", s.Storage); err != nil {
 		return openError(err)
 	}
-	db, dialect, closeDB, err := backend.OpenStorage(ctx, s.Storage)
+	db, dialect, err := backend.OpenStorage(ctx, s.Storage)
 	if err != nil {
 		return openError(err)
 	}
-	defer func() { _ = closeDB() }()
+	defer func() { _ = db.Close() }()
 	err = use(db, dialect)
 	var exit *exitError
 	switch {
@@ -59,10 +61,10 @@ func (s storageFlag) withDB(ctx context.Context, use func(*sql.DB, sqlguard.Dial
 		return interrupted(ctx, "")
 	}
 	code := exitUsage
-	if backend.Interrupted(err) || sqlguard.ConflictOf(err) != sqlguard.NoConflict {
+	if connect.IsConnectionError(err) || sqlguard.ConflictOf(err) != sqlguard.NoConflict {
 		code = exitUnavailable // worth retrying
 	}
-	return exitf(code, "storage %s: %v", backend.Redact(s.Storage), backend.Scrub(err, s.Storage))
+	return exitf(code, "storage %s: %v", backend.Redact(s.Storage), redact.Error(err, s.Storage))
 }
 
 // withGrantAdvice replaces the advice in a permission error. The library's own advice assumes
@@ -71,7 +73,7 @@ func withGrantAdvice(err error, advice string) error {
 	if !sqlerr.Forbidden(err) {
 		return err
 	}
-	return fmt.Errorf("%w; %s", backend.InServersWords(err), advice)
+	return fmt.Errorf("%w; %s", connect.RootCause(err), advice)
 }
 
 type guardInstallCmd struct {

@@ -14,9 +14,10 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/httptimeout"
 	"github.com/pitonlock/piton/httpguard"
+	"github.com/pitonlock/piton/internal/redact"
 )
 
 type httpCmd struct {
@@ -142,7 +143,7 @@ func (c *httpCmd) transportError(ctx context.Context, err error) error {
 	if sent {
 		caveat = "; the request may have been applied"
 	}
-	text := backend.Scrub(err, c.URL).Error()
+	text := redact.Error(err, c.URL).Error()
 	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		text = fmt.Sprintf("no response for %v%s", c.Timeout, caveat)
 	}

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/httpguard"
 	"github.com/pitonlock/piton/sqlguard"
 )
@@ -30,11 +30,11 @@ type invoices struct {
 
 func startInvoices(t *testing.T) *invoices {
 	t.Helper()
-	db, dialect, closeDB, err := backend.OpenStorage(t.Context(), "sqlite://"+filepath.Join(t.TempDir(), "invoices.db"))
+	db, dialect, err := backend.OpenStorage(t.Context(), "sqlite://"+filepath.Join(t.TempDir(), "invoices.db"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = closeDB() })
+	t.Cleanup(func() { _ = db.Close() })
 	guard, err := sqlguard.New(db, dialect)
 	if err == nil {
 		err = guard.Migrate(t.Context())
@@ -173,13 +173,13 @@ func TestLongInvalidHTTPGuards(t *testing.T) {
 		code int
 		text string
 	}{
-		other.URL + "/accounts/1":                  {64, "that address wants a fence that is sealed already; write the address of its seal"},
-		s.URL + "/nowhere":                         {64, "the service has nothing there; write the address of its seal"},
-		strings.Replace(s.URL, "http", "https", 1): {64, "it has no TLS; write http://"},
-		"http://127.0.0.1:1/fence":                 {69, "does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
-		"http://" + listener.Addr().String():       {69, "does not answer: it accepts connections, but answers nothing"},
-		s.URL + "/invoices/7":                      {64, "that address wants a fence that is sealed already; write the address of its seal"},
-		"http:///fence":                            {64, "names no host"},
+		other.URL + "/accounts/1":                  {64, "this endpoint requires a sealed fence; use the URL of the seal endpoint"},
+		s.URL + "/nowhere":                         {64, "not found; use the URL of the seal endpoint"},
+		strings.Replace(s.URL, "http", "https", 1): {64, "does not use TLS; use http://"},
+		"http://127.0.0.1:1/fence":                 {69, "is unreachable: dial tcp 127.0.0.1:1: connect: connection refused"},
+		"http://" + listener.Addr().String():       {69, "is unreachable: the server accepts connections but does not respond"},
+		s.URL + "/invoices/7":                      {64, "this endpoint requires a sealed fence; use the URL of the seal endpoint"},
+		"http:///fence":                            {64, "the host is missing"},
 		s.URL + "/old/7":                           {69, "is not from a SealHandler; check the URL"},
 	} {
 		p := start(t, []string{state(t)}, "run", "--guard", url, "l", "--", "echo", "never")

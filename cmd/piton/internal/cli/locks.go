@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/connect"
 )
 
 type locksCmd struct {
@@ -86,11 +86,11 @@ func (c *locksCmd) Run(ctx context.Context) error {
 
 const locksHeader = "LOCK | TOKEN | ENDS IN | HEARTBEAT | OWNER"
 
-func lockRow(b backend.Backend, h piton.Held) []string {
+func lockRow(b connect.Conn, h piton.Held) []string {
 	ends := "-"
 	switch {
 	case h.Remaining <= 0:
-	case b.Traits.Twice:
+	case b.DoubleTTL:
 		ends = "up to " + rough(2*h.Remaining)
 	default:
 		ends = rough(h.Remaining)
@@ -148,7 +148,7 @@ func (c *showCmd) Run(ctx context.Context) error {
 	return nil
 }
 
-func openInspector(ctx context.Context, c connection) (backend.Backend, piton.Inspector, error) {
+func openInspector(ctx context.Context, c connection) (connect.Conn, piton.Inspector, error) {
 	b, err := c.openExisting(ctx)
 	if err != nil {
 		return b, nil, err

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/group/grouptest"
 	"github.com/pitonlock/piton/internal/process"
 	"github.com/pitonlock/piton/internal/servertest"
@@ -232,11 +232,11 @@ func TestStorageAheadIsRepaired(t *testing.T) {
 func newDatabase(t *testing.T) string {
 	t.Helper()
 	url := "sqlite://" + filepath.Join(t.TempDir(), "data.db")
-	db, _, closeDB, err := backend.OpenStorage(context.Background(), url)
+	db, _, err := backend.OpenStorage(context.Background(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closeDB()
+	defer db.Close()
 	if _, err := db.Exec("CREATE TABLE invoices (id INTEGER PRIMARY KEY)"); err != nil {
 		t.Fatal(err)
 	}
@@ -245,11 +245,11 @@ func newDatabase(t *testing.T) string {
 
 func markOf(t *testing.T, url, lock string) piton.Fence {
 	t.Helper()
-	db, dialect, closeDB, err := backend.OpenStorage(context.Background(), url)
+	db, dialect, err := backend.OpenStorage(context.Background(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closeDB()
+	defer db.Close()
 	guard, err := sqlguard.New(db, dialect)
 	if err != nil {
 		t.Fatal(err)

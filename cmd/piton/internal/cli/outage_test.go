@@ -99,7 +99,7 @@ func TestLongCoordinatorUnresponsiveAtStart(t *testing.T) {
 		defer p.exits(exitUnavailable)
 		defer func() {
 			<-p.ended
-			if p.stdout.String() != "" || strings.Count(p.stderr.String(), "\n") != 1 || !strings.Contains(p.stderr.String(), "does not answer") {
+			if p.stdout.String() != "" || strings.Count(p.stderr.String(), "\n") != 1 || !strings.Contains(p.stderr.String(), "is unreachable") {
 				t.Errorf("%s: stdout %q, stderr %q", wait, p.stdout.String(), p.stderr.String())
 			}
 		}()

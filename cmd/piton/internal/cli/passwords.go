@@ -6,7 +6,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/redact"
 )
 
 // urlFlags maps each flag that takes a URL to its environment variable.
@@ -71,7 +71,7 @@ func moveURLs(args []string) (rest []string, vars map[string]string) {
 	for i, arg := range args {
 		name := varAt[i]
 		switch values := urls[name]; {
-		case !slices.ContainsFunc(values, backend.HasPassword):
+		case !slices.ContainsFunc(values, redact.HasPassword):
 			rest = append(rest, arg)
 		case name == "PITON_GUARD":
 			vars[name] = strings.Join(values, " ")

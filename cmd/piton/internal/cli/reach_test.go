@@ -50,14 +50,14 @@ func TestURLsOfSomethingElse(t *testing.T) {
 			at := fmt.Sprintf(form, addr)
 			switch {
 			case other != kind:
-				all = append(all, unusable{url: at, code: exitUsage, want: []string{addr + " is a", other, " and no " + kind + "; correct host and port, or write "}})
+				all = append(all, unusable{url: at, code: exitUsage, want: []string{addr + " is " + other + ", not " + kind + "; check the host and port, or use "}})
 			case kind != "etcd" && kind != "Consul":
-				all = append(all, unusable{url: at, code: exitUnavailable, want: []string{"refuses: ", "; are user and password right?"}})
+				all = append(all, unusable{url: at, code: exitUnavailable, want: []string{"refused the request: ", "; check the user and password"}})
 			}
 		}
 		all = append(all,
-			unusable{url: fmt.Sprintf(form, silent.Addr()), code: exitUnavailable, want: []string{"does not answer", "is it stopped or overloaded, or is a proxy between?"}},
-			unusable{url: fmt.Sprintf(form, "127.0.0.1:1"), code: exitUnavailable, want: []string{"does not answer", "connection refused", "; is it running, and are host and port right?"}})
+			unusable{url: fmt.Sprintf(form, silent.Addr()), code: exitUnavailable, want: []string{"is unreachable", "check for a paused or overloaded server or proxy"}},
+			unusable{url: fmt.Sprintf(form, "127.0.0.1:1"), code: exitUnavailable, want: []string{"is unreachable", "connection refused", "; check the address and that the server is running"}})
 	}
 	oneLineEach(t, all)
 }
@@ -120,38 +120,38 @@ func TestRedisThatCannotBeUsed(t *testing.T) {
 	locked.Command(t, "CONFIG", "SET", "requirepass", "s3cret")
 	three := "redlock://" + strings.Join(c.Addrs()[:3], ",") // any Redis will do
 	oneLineEach(t, []unusable{
-		usageAt("redis+cluster://"+own.Addr(), "is a single server, not a Cluster; write redis://"),
-		usageAt("redis://"+c.Addrs()[0], "is a node of a Cluster; write redis+cluster://"),
-		usageAt("redis://"+s.Replica.Addr(), "is a replica, which takes no writes; name its primary"),
-		usageAt("redis://"+s.Sentinels[0].Addr(), "is a Sentinel; write redis+sentinel://"),
-		usageAt("redis+sentinel://"+own.Addr()+"/name", "is a Redis, and no Sentinel; write redis://"),
-		usageAt(sentinel, "the name of the primary is missing; write redis+sentinel://"),
-		usageAt(sentinel+"/nobody", "does not know a primary of that name; write redis+sentinel://"),
-		usageAt("redis+cluster://"+c.Addrs()[0]+"/3", "a Cluster has no database 3; write redis+cluster://"),
-		usageAt("redis+cluster://a,a", "names a:6379 twice"),
-		usageAt("redis://a:1,b", "takes one host; several are redis+cluster://"),
+		usageAt("redis+cluster://"+own.Addr(), "is not a Cluster node; use redis://"),
+		usageAt("redis://"+c.Addrs()[0], "is a Cluster node; use redis+cluster://"),
+		usageAt("redis://"+s.Replica.Addr(), "is a replica; use its primary"),
+		usageAt("redis://"+s.Sentinels[0].Addr(), "is a Sentinel; use redis+sentinel://"),
+		usageAt("redis+sentinel://"+own.Addr()+"/name", "is not a Sentinel; use redis://"),
+		usageAt(sentinel, "the name of the primary is missing; use redis+sentinel://"),
+		usageAt(sentinel+"/nobody", "does not know a primary of that name; use redis+sentinel://"),
+		usageAt("redis+cluster://"+c.Addrs()[0]+"/3", "a Cluster has no database 3; use redis+cluster://"),
+		usageAt("redis+cluster://a,a", "a:6379 is listed twice"),
+		usageAt("redis://a:1,b", "takes one host; for several use redis+cluster://"),
 		usageAt("redis+sentinel://a,,b/name", "a host is missing"),
-		usageAt("rediss://"+own.Addr(), "it has no TLS; write redis://"),
-		refusedAt("redis://u:s3cret@"+own.Addr(), "refuses: ", "; are user and password right?"),
+		usageAt("rediss://"+own.Addr(), "does not use TLS; use redis://"),
+		refusedAt("redis://u:s3cret@"+own.Addr(), "refused the request: ", "; check the user and password"),
 		refusedAt("redis://mute:s3cret@"+own.Addr(), "'ping' command; the user needs the keys and channels piton:*"),
-		refusedAt("redis://elsewhere:s3cret@"+own.Addr(), "NOPERM", "give it the whole line ACL SETUSER of docs/operating.md"),
-		refusedAt("redis://reader:s3cret@"+own.Addr(), "the user lacks a privilege; give it the whole line ACL SETUSER of docs/operating.md"),
+		refusedAt("redis://elsewhere:s3cret@"+own.Addr(), "NOPERM", "apply the ACL rule in docs/backends/redis.md"),
+		refusedAt("redis://reader:s3cret@"+own.Addr(), "the user lacks a privilege; apply the ACL rule in docs/backends/redis.md"),
 		{code: exitUnavailable, want: []string{"the user lacks a privilege"}, args: []string{"check", "redis://reader:s3cret@" + own.Addr()}},
-		refusedAt("redis://"+own.Addr()+"/99", "refuses: ERR DB index is out of range; the server has fewer databases: correct the number"),
-		usageAt(withReplica, "server 2 of 3 ("+s.Replica.Addr()+") is a replica; name servers that are independent of one another"),
-		usageAt(three, "server 1 of 3 ("+c.Addrs()[0]+") is a node of a Cluster; name servers that are independent of one another, or write redis+cluster://"),
-		usageAt(two+","+strings.Replace(masters[0].Addr(), "127.0.0.1", "localhost", 1), "server 1 of 3 ("+masters[0].Addr()+") and server 3 of 3 (localhost:", ") are the same server; name each server once"),
-		usageAt(two+","+servertest.SharedEtcd(t).Addr(), " is an etcd and no Redis; correct host and port, or write etcd://"),
-		refusedAt(two+",127.0.0.1:1", "the first use of new servers needs all of them: server 3 of 3 (127.0.0.1:1): ", "connection refused"),
-		refusedAt(two+","+locked.Addr(), "refuses: server 3 of 3 ("+locked.Addr()+"): NOAUTH Authentication required; are user and password right?"),
-		usageAt("redlock://a,b", "names 2 of the 3 or more servers"),
-		usageAt("redlock://a,b,c,d", "names 4 servers, which outlive the loss of 1, as 3 do"),
-		usageAt("redlock://a,b,a", "names a:6379 twice"),
+		refusedAt("redis://"+own.Addr()+"/99", "refused the request: ERR DB index is out of range; correct the database number"),
+		usageAt(withReplica, "server 2 of 3 ("+s.Replica.Addr()+") is a replica; use independent servers"),
+		usageAt(three, "server 1 of 3 ("+c.Addrs()[0]+") is a Cluster node; use independent servers, or redis+cluster://"),
+		usageAt(two+","+strings.Replace(masters[0].Addr(), "127.0.0.1", "localhost", 1), "server 1 of 3 ("+masters[0].Addr()+") and server 3 of 3 (localhost:", ") are the same server; list each server once"),
+		usageAt(two+","+servertest.SharedEtcd(t).Addr(), " is etcd, not Redis; check the host and port, or use etcd://"),
+		refusedAt(two+",127.0.0.1:1", "all servers must be reachable on first use: server 3 of 3 (127.0.0.1:1): ", "connection refused"),
+		refusedAt(two+","+locked.Addr(), "refused the request: server 3 of 3 ("+locked.Addr()+"): NOAUTH Authentication required; check the user and password"),
+		usageAt("redlock://a,b", "needs at least 3 servers, got 2"),
+		usageAt("redlock://a,b,c,d", "4 servers tolerate no more failures than 3"),
+		usageAt("redlock://a,b,a", "a:6379 is listed twice"),
 		usageAt("redlock://a,b,", "a host is missing"),
-		usageAt("redlock://a,b,c?x=1", "write redlock://USER:PASSWORD@HOST:6379,HOST:6379"),
-		usageAt("redlock://a,b,c?db=x", "write redlock://"),
-		usageAt(three+"/x", "write redlock://USER:PASSWORD@HOST:6379,HOST:6379"),
-		refusedAt("redlock://u:s3cret@"+strings.TrimPrefix(three, "redlock://"), "WRONGPASS", "; are user and password right?"),
+		usageAt("redlock://a,b,c?x=1", "use redlock://USER:PASSWORD@HOST:6379,HOST:6379"),
+		usageAt("redlock://a,b,c?db=x", "use redlock://"),
+		usageAt(three+"/x", "use redlock://USER:PASSWORD@HOST:6379,HOST:6379"),
+		refusedAt("redlock://u:s3cret@"+strings.TrimPrefix(three, "redlock://"), "WRONGPASS", "; check the user and password"),
 		{url: own.URL(), code: exitUsage, want: []string{"TTL 1ms is too short; want at least 20ms"}, args: []string{"run", "--ttl", "1ms", "a lock", "--", "echo", "it ran"}},
 	})
 	if keys, _ := own.Command(t, "KEYS", "*").([]any); len(keys) > 0 {
@@ -171,11 +171,11 @@ func TestEtcdThatCannotBeUsed(t *testing.T) {
 		send(t, http.MethodPost, e.Endpoint()+"/v3/auth/"+step[0], step[1], "")
 	}
 	oneLineEach(t, []unusable{
-		refusedAt("etcd://"+e.Addr(), "refuses: ", "user name is empty; are user and password right?"),
-		refusedAt("etcd://root:s3cret-no@"+e.Addr(), "refuses: ", "; are user and password right?"),
-		refusedAt("etcd://poor:s3cret@"+e.Addr(), "refuses: ", "permission denied; the user's role needs READWRITE on the prefix piton/"),
-		usageAt("etcds://root:s3cret@"+e.Addr(), "it has no TLS; write etcd://"),
-		usageAt("etcd://"+e.Addr()+"#x", "it has a #fragment"),
+		refusedAt("etcd://"+e.Addr(), "refused the request: ", "user name is empty; check the user and password"),
+		refusedAt("etcd://root:s3cret-no@"+e.Addr(), "refused the request: ", "; check the user and password"),
+		refusedAt("etcd://poor:s3cret@"+e.Addr(), "refused the request: ", "permission denied; the user's role needs READWRITE on the prefix piton/"),
+		usageAt("etcds://root:s3cret@"+e.Addr(), "does not use TLS; use etcd://"),
+		usageAt("etcd://"+e.Addr()+"#x", "unexpected #fragment"),
 	})
 }
 
@@ -185,17 +185,17 @@ func TestConsulThatCannotBeUsed(t *testing.T) {
 	send(t, http.MethodPut, "http://"+c.Addr()+"/v1/acl/policy", `{"Name":"none","Rules":"session_prefix \"\" { policy = \"deny\" }"}`, manager)
 	send(t, http.MethodPut, "http://"+c.Addr()+"/v1/acl/token", `{"SecretID":"`+poor+`","Policies":[{"Name":"none"}]}`, manager)
 	oneLineEach(t, []unusable{
-		usageAt("consul://a,b", "names several hosts; name one agent"),
-		usageAt("consul://", "the host is missing"),
-		usageAt("consul://user:s3cret@"+c.Addr(), "Consul has ACL tokens and no users"),
-		usageAt(c.URL()+"/3", "Consul has no database 3"),
-		usageAt(c.URL()+"?stale=1", "the options ?stale=1, which consul:// does not know"),
-		usageAt(c.URL()+"?cacert=/x", "the options ?cacert="),
-		usageAt("consuls://"+c.Addr(), "it has no TLS; write consul://"),
+		usageAt("consul://a,b", "too many hosts; use one agent"),
+		usageAt("consul://", "a host is missing"),
+		usageAt("consul://user:s3cret@"+c.Addr(), "Consul takes an ACL token, not a user"),
+		usageAt(c.URL()+"/3", "unexpected path /3"),
+		usageAt(c.URL()+"?stale=1", "unknown options ?stale=1"),
+		usageAt(c.URL()+"?cacert=/x", "unknown options ?cacert="),
+		usageAt("consuls://"+c.Addr(), "does not use TLS; use consul://"),
 		refusedAt(c.URL()+"?datacenter=nowhere", "correct the datacenter in the URL"),
-		refusedAt("consul://:s3cret@"+c.Addr(), "refuses: ", "; it does not know this ACL token"),
+		refusedAt("consul://:s3cret@"+c.Addr(), "refused the request: ", "; check the ACL token"),
 		refusedAt("consul://:"+poor+"@"+c.Addr(), `; the ACL token needs key_prefix "piton/" write, session_prefix "" write and, for the first lock, node "piton-locks" write`),
-		{url: c.URL(), code: exitUsage, want: []string{"--ttl 3s is not supported by the coordinator", "session_ttl_min", "; write a longer --ttl"}, args: []string{"run", "--ttl", "3s", "a lock", "--", "echo", "it ran"}},
+		{url: c.URL(), code: exitUsage, want: []string{"--ttl 3s is not supported by the coordinator", "session_ttl_min", "; use a longer --ttl"}, args: []string{"run", "--ttl", "3s", "a lock", "--", "echo", "it ran"}},
 	})
 	if left := send(t, http.MethodGet, "http://"+c.Addr()+"/v1/session/list", "", manager); left != "[]" {
 		t.Errorf("left: %s", left)
@@ -232,13 +232,13 @@ func TestDatabasesThatCannotBeUsed(t *testing.T) {
 	my := servertest.StartMariaDB(t).NewDatabase(t)
 	my.Query(t, "CREATE USER poor@'127.0.0.1' IDENTIFIED BY 's3cret'; GRANT SELECT ON "+my.Name+".* TO poor@'127.0.0.1'; CREATE USER nobody@'127.0.0.1';"+
 		"CREATE USER reader@'127.0.0.1'; GRANT ALL ON "+my.Name+".* TO reader@'127.0.0.1'")
-	const tables = "name a user here who may make them, and grant this one SELECT, INSERT, UPDATE"
+	const tables = "connect once as a user who can, then grant this user SELECT, INSERT, UPDATE"
 	all := []unusable{
-		refusedAt(as(t, pg.URL(), "keeper", "wr0ng"), "password authentication failed", "; are user and password right?"),
+		refusedAt(as(t, pg.URL(), "keeper", "wr0ng"), "password authentication failed", "; check the user and password"),
 		refusedAt(strings.Replace(pg.URL(), pg.Name, "nowhere", 1), "; create the database, or correct its name in the URL"),
 		refusedAt(strings.TrimSuffix(strings.Replace(pg.URL(), pg.Name, "nowhere", 1), "?sslmode=disable"), "; create the database, or correct its name in the URL"),
-		refusedAt(as(t, my.URL(), "poor", "s3cret-no"), "Access denied", "; are user and password right?"),
-		refusedAt(as(t, my.URL(), "nobody", ""), "; the user may not use that database: grant it, or correct the URL"),
+		refusedAt(as(t, my.URL(), "poor", "s3cret-no"), "Access denied", "; check the user and password"),
+		refusedAt(as(t, my.URL(), "nobody", ""), "; grant the user access to the database, or correct the URL"),
 		refusedAt(strings.Replace(my.URL(), my.Name, "nowhere", 1), "; create the database, or correct its name in the URL"),
 	}
 	for _, u := range []string{as(t, pg.URL(), "keeper", "s3cret"), as(t, my.URL(), "poor", "s3cret")} {
@@ -247,28 +247,28 @@ func TestDatabasesThatCannotBeUsed(t *testing.T) {
 			without, with = "tls=false", "tls=true"
 		}
 		plain, _, _ := strings.Cut(u, "?")
-		all = append(all, usageAt(plain+"?"+with, "it has no TLS; write "+without+" in the URL"),
-			unusable{code: exitUsage, want: []string{"guard ", "it has no TLS; write " + without}, args: []string{"run", "--guard", plain + "?" + with, "a lock", "--", "echo", "it ran"}})
+		all = append(all, usageAt(plain+"?"+with, "does not use TLS; set "+without+" in the URL"),
+			unusable{code: exitUsage, want: []string{"guard ", "does not use TLS; set " + without}, args: []string{"run", "--guard", plain + "?" + with, "a lock", "--", "echo", "it ran"}})
 	}
 	for _, u := range []string{as(t, pg.URL(), "poor", "s3cret"), as(t, my.URL(), "poor", "s3cret")} {
 		all = append(all, refusedAt(u, "coordinator ", tables+" and DELETE on piton_locks"),
-			unusable{code: exitUnavailable, want: []string{"guard ", "grant this one SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", u, "a lock", "--", "echo", "it ran"}},
-			unusable{code: exitUnavailable, want: []string{"storage ", "grant this one SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"prove", "--storage", u}})
+			unusable{code: exitUnavailable, want: []string{"guard ", "grant this user SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"run", "--guard", u, "a lock", "--", "echo", "it ran"}},
+			unusable{code: exitUnavailable, want: []string{"storage ", "grant this user SELECT, INSERT and UPDATE on piton_marks"}, args: []string{"prove", "--storage", u}})
 	}
 	oneLineEach(t, all)
 	all = nil
 	my.Query(t, "SET GLOBAL read_only = 1")
 	for _, u := range []string{as(t, pg.URL(), "reader", "s3cret"), as(t, my.URL(), "reader", "")} {
-		all = append(all, usageAt(u, "coordinator ", " takes no writes: ", "; name the primary"),
-			unusable{code: exitUsage, want: []string{"guard ", " takes no writes: ", "; name the primary"}, args: []string{"run", "--guard", u, "a lock", "--", "echo", "it ran"}})
+		all = append(all, usageAt(u, "coordinator ", " is read-only: ", "; use the primary"),
+			unusable{code: exitUsage, want: []string{"guard ", " is read-only: ", "; use the primary"}, args: []string{"run", "--guard", u, "a lock", "--", "echo", "it ran"}})
 	}
 	file := filepath.Join(t.TempDir(), "new.db")
 	all = append(all,
 		unusable{code: exitUnavailable, want: []string{"is not a SQLite database; give the path of a new file"}, url: "sqlite://" + hba},
-		unusable{code: exitUnavailable, want: []string{"cannot be opened: ", "; name a new file, or a database of SQLite"}, args: []string{"run", "--guard", "sqlite://" + hba, "a lock", "--", "echo", "it ran"}},
-		unusable{code: exitUsage, want: []string{"there is no such file; name the database that the command writes to"}, args: []string{"run", "--guard", "sqlite://" + file, "a lock", "--", "echo", "it ran"}},
-		usageAt("sqlite://"+filepath.Dir(file), "is a folder; write the path of a file in it"),
-		unusable{code: exitUsage, want: []string{"is a folder; write the path of a file in it"}, args: []string{"run", "--guard", "sqlite://" + filepath.Dir(file), "a lock", "--", "echo", "it ran"}})
+		unusable{code: exitUnavailable, want: []string{"cannot be opened: ", "; use a SQLite database or a new file"}, args: []string{"run", "--guard", "sqlite://" + hba, "a lock", "--", "echo", "it ran"}},
+		unusable{code: exitUsage, want: []string{"there is no such file; use the path of an existing database"}, args: []string{"run", "--guard", "sqlite://" + file, "a lock", "--", "echo", "it ran"}},
+		usageAt("sqlite://"+filepath.Dir(file), "is a directory; add a file name"),
+		unusable{code: exitUsage, want: []string{"is a directory; add a file name"}, args: []string{"run", "--guard", "sqlite://" + filepath.Dir(file), "a lock", "--", "echo", "it ran"}})
 	oneLineEach(t, all)
 	if left := strings.TrimSpace(pg.Query(t, "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'")); left != "0" {
 		t.Errorf("%s tables are left in PostgreSQL", left)
@@ -284,7 +284,7 @@ func TestDatabasesThatCannotBeUsed(t *testing.T) {
 	all = nil
 	for _, u := range []string{as(t, pg.URL(), "reader", "s3cret"), as(t, my.URL(), "reader", "")} {
 		for _, args := range [][]string{nil, {"check", u}} {
-			all = append(all, unusable{url: u, code: exitUsage, want: []string{"coordinator ", " takes no writes: E", "; name the primary"}, args: args})
+			all = append(all, unusable{url: u, code: exitUsage, want: []string{"coordinator ", " is read-only: E", "; use the primary"}, args: args})
 		}
 	}
 	oneLineEach(t, all)

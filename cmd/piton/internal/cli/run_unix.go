@@ -16,9 +16,11 @@ import (
 	"syscall"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/group"
 	"github.com/pitonlock/piton/cmd/piton/internal/supervise"
+	"github.com/pitonlock/piton/internal/connect"
+	"github.com/pitonlock/piton/internal/redact"
 )
 
 // runWatcherIfRequested does not return if this process is the watcher of a "piton run".
@@ -33,7 +35,7 @@ func runWatcherIfRequested() {
 type runSession struct {
 	*runCmd
 	supervisor *supervise.Supervisor
-	backend    backend.Backend
+	backend    connect.Conn
 	locker     *piton.Locker
 	lease      *piton.Lease
 	warnOnce   sync.Once
@@ -128,7 +130,7 @@ func (s *runSession) acquire(ctx context.Context) (err error) {
 		return s.acquireError(err)
 	}
 	policy := supervise.WaitPolicy{
-		IsTransient: backend.Interrupted,
+		IsTransient: connect.IsConnectionError,
 		OnOutage: func(err error) {
 			say("waiting for lock %q: coordinator %s is temporarily unavailable: %s",
 				s.Lock, s.backend.Redacted, s.scrub(err))
@@ -161,7 +163,7 @@ func (s *runSession) acquireError(err error) error {
 	if badGuard, ok := errors.AsType[*backend.URLError](err); ok {
 		return openError(badGuard)
 	}
-	if readOnly := backend.NoWrites("coordinator", s.Coordinator, err); readOnly != nil {
+	if readOnly := connect.ReadOnlyError("coordinator", s.Coordinator, err); readOnly != nil {
 		return openError(readOnly)
 	}
 	var held *piton.HeldError
@@ -174,10 +176,10 @@ func (s *runSession) acquireError(err error) error {
 	case errors.Is(err, piton.ErrHeld):
 		return exitf(exitHeld, "%s", s.scrub(err))
 	}
-	if problem, ok := backend.TTLProblem(err); ok {
+	if problem, ok := connect.TTLProblem(err); ok {
 		return usagef("--ttl %v is not supported by the coordinator: %s", s.TTL, problem)
 	}
-	return exitf(exitUnavailable, "%s%s", strings.TrimSuffix(s.scrub(err), "."), backend.Advice(err))
+	return exitf(exitUnavailable, "%s%s", strings.TrimSuffix(s.scrub(err), "."), connect.Advice(err))
 }
 
 // printWarnings reports unsafe server settings. It is not called until the coordinator has
@@ -243,13 +245,13 @@ func (s *runSession) printLoss(leaseErr error) {
 	}
 	say("%s; the command was stopped", s.scrub(leaseErr))
 	if lost.Reason == piton.ReasonMissing || lost.Reason == piton.ReasonTaken {
-		warnAbout(s.backend, s.backend.Faults) // a known server bug may be the cause
+		warnAbout(s.backend, s.backend.KnownBugs) // a known server bug may be the cause
 	}
 }
 
 // scrub returns the text of err without passwords.
 func (c *runCmd) scrub(err error) string {
-	return backend.Scrub(err, append([]string{c.Coordinator}, c.Guard...)...).Error()
+	return redact.Error(err, append([]string{c.Coordinator}, c.Guard...)...).Error()
 }
 
 // execError reports a command that could not be started, with the exit codes that shells use.

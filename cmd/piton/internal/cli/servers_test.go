@@ -13,8 +13,9 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/connect"
 	"github.com/pitonlock/piton/internal/servertest"
+	pitonredis "github.com/pitonlock/piton/redis"
 )
 
 func TestLocksOnServers(t *testing.T) {
@@ -187,7 +188,7 @@ func TestRedlockWithDeadServers(t *testing.T) {
 	servers[0].Kill(t)
 	p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "never")
 	p.exits(exitUnavailable)
-	if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "1 of 3 servers answered, want 2") {
+	if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "1 of 3 servers responded, need 2") {
 		t.Errorf("with two dead servers: %q", s)
 	}
 }
@@ -202,7 +203,7 @@ func TestLongSentinelUser(t *testing.T) {
 		}
 	}
 	for options, want := range map[string]string{"": "app", "?username=other&password=s3cret": "other"} {
-		client, err := backend.OpenRedis("redis+sentinel://app:s3cret@" + s.Sentinels[0].Addr() + "/" + s.Name + options)
+		client, err := pitonredis.NewClient("redis+sentinel://app:s3cret@" + s.Sentinels[0].Addr() + "/" + s.Name + options)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -218,7 +219,7 @@ func TestLongLocksOnDegradedCluster(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.StartRedisCluster(t)
 	url := "redis+cluster://" + strings.Join(cluster.Addrs(), ",")
-	b, err := backend.OpenCoordinator(t.Context(), url)
+	b, err := connect.OpenCoordinator(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -338,7 +339,7 @@ func TestWarningForNonDurableServer(t *testing.T) {
 func TestLongKnownBugsAreReportedOnlyAfterLoss(t *testing.T) {
 	t.Parallel()
 	url := servertest.SharedEtcd(t).URL()
-	b, err := backend.OpenCoordinator(t.Context(), url)
+	b, err := connect.OpenCoordinator(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -350,8 +351,8 @@ func TestLongKnownBugsAreReportedOnlyAfterLoss(t *testing.T) {
 	}
 	start(t, []string{state(t)}, "break", "--coordinator", url, "faults", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
 	holder.exits(exitLost)
-	want := strings.Join(b.Faults, "\n") // empty for current releases
-	if s := holder.stderr.String(); strings.Count(s, "\n") != 1+len(b.Faults) || !strings.Contains(s, want) {
+	want := strings.Join(b.KnownBugs, "\n") // empty for current releases
+	if s := holder.stderr.String(); strings.Count(s, "\n") != 1+len(b.KnownBugs) || !strings.Contains(s, want) {
 		t.Errorf("after the loss: %q; want also %q", s, want)
 	}
 }

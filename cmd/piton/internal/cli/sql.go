@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/cmd/piton/internal/sqlscript"
+	"github.com/pitonlock/piton/internal/connect"
+	"github.com/pitonlock/piton/internal/redact"
 	"github.com/pitonlock/piton/internal/sqlerr"
 	"github.com/pitonlock/piton/sqlguard"
 )
@@ -52,7 +54,7 @@ func (c *sqlCmd) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := backend.Missing("storage", c.Storage); err != nil {
+	if err := connect.RequireExisting("storage", c.Storage); err != nil {
 		return openError(err)
 	}
 	// Read all input first: a slow producer must not keep the transaction open.
@@ -60,11 +62,11 @@ func (c *sqlCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	db, dialect, closeDB, err := backend.OpenStorage(ctx, c.Storage)
+	db, dialect, err := backend.OpenStorage(ctx, c.Storage)
 	if err != nil {
 		return openError(err)
 	}
-	defer func() { _ = closeDB() }()
+	defer func() { _ = db.Close() }()
 	script := sqlscript.Script{Dialect: dialect, Values: c.Values, Timeout: c.Timeout}
 	if script.Statements, err = c.split(dialect, sources); err != nil {
 		return err
@@ -81,7 +83,7 @@ func (c *sqlCmd) Run(ctx context.Context) error {
 
 // guardedDatabase returns the only database among the guards of the enclosing "piton run".
 func guardedDatabase() (string, error) {
-	databases := slices.DeleteFunc(strings.Fields(os.Getenv("PITON_GUARD")), backend.IsService)
+	databases := slices.DeleteFunc(strings.Fields(os.Getenv("PITON_GUARD")), connect.IsHTTP)
 	switch len(databases) {
 	case 0:
 		return "", usagef("no database; pass --storage, or --guard to piton run " +
@@ -149,12 +151,12 @@ func (c *sqlCmd) scriptError(
 	ctx context.Context, f piton.Fence, result *sqlscript.Result, err error,
 ) error {
 	const idleInTransactionTimeout = "25P03"
-	url, text := backend.Redact(c.Storage), backend.Scrub(err, c.Storage).Error()
+	url, text := backend.Redact(c.Storage), redact.Error(err, c.Storage).Error()
 	var except string
 	if result.ImplicitCommit != "" {
 		except = ", except what " + result.ImplicitCommit + " may have committed"
 	}
-	disconnected := errors.Is(err, sqlscript.ErrCommitLost) || backend.Interrupted(err) ||
+	disconnected := errors.Is(err, sqlscript.ErrCommitLost) || connect.IsConnectionError(err) ||
 		sqlerr.State(err) == idleInTransactionTimeout
 	_, statementFailed := errors.AsType[*sqlscript.StatementError](err)
 	switch {

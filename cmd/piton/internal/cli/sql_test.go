@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/internal/faultproxy"
 	"github.com/pitonlock/piton/internal/process"
 	"github.com/pitonlock/piton/internal/servertest"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/sqlfence"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
+	"github.com/pitonlock/piton/internal/connect"
 	"github.com/pitonlock/piton/locktest"
 )
 
@@ -22,12 +22,12 @@ type Session struct {
 	Prefix string // random prefix of the session's lock names
 
 	url     string
-	backend backend.Backend
-	clients sync.Map // piton.Coordinator to the backend.Backend that it belongs to
+	backend connect.Conn
+	clients sync.Map // piton.Coordinator to the connect.Conn that it belongs to
 }
 
 // NewSession returns a session on b, which was opened from url. Call Cleanup when done.
-func NewSession(b backend.Backend, url string) *Session {
+func NewSession(b connect.Conn, url string) *Session {
 	var id [8]byte
 	rand.Read(id[:])
 	return &Session{Prefix: "piton-check-" + hex.EncodeToString(id[:]) + "/", url: url, backend: b}
@@ -35,15 +35,15 @@ func NewSession(b backend.Backend, url string) *Session {
 
 // Harness returns the harness for the suite. It acquires a lock to find the shortest usable TTL.
 func (s *Session) Harness(ctx context.Context) (locktest.Harness, error) {
-	ctx, cancel := context.WithTimeout(ctx, backend.ReachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
 	ttl, err := s.backend.ShortestTTL(ctx, s.Prefix+"ttl", preferredTTL)
 	return locktest.Harness{
 		Prefix:      s.Prefix,
 		TTL:         ttl,
-		ExpiryDelay: s.backend.Traits.Late,
-		DoubleTTL:   s.backend.Traits.Twice,
-		Leftovers:   s.backend.Traces.Kept,
+		ExpiryDelay: s.backend.ExpiryLag,
+		DoubleTTL:   s.backend.DoubleTTL,
+		Leftovers:   s.backend.CountLeftovers,
 		New:         s.openClient,
 		Close:       s.closeClient,
 		Wipe:        s.wipe,
@@ -51,7 +51,7 @@ func (s *Session) Harness(ctx context.Context) (locktest.Harness, error) {
 }
 
 func (s *Session) openClient(ctx context.Context) (piton.Coordinator, error) {
-	client, err := backend.OpenCoordinator(ctx, s.url)
+	client, err := connect.OpenCoordinator(ctx, s.url)
 	if err != nil {
 		return nil, err
 	}
@@ -61,21 +61,21 @@ func (s *Session) openClient(ctx context.Context) (piton.Coordinator, error) {
 
 func (s *Session) closeClient(c piton.Coordinator) error {
 	if client, ok := s.clients.LoadAndDelete(c); ok {
-		return client.(backend.Backend).Close()
+		return client.(connect.Conn).Close()
 	}
 	return nil
 }
 
 // wipe deletes the data of the session's locks, and of no others.
-func (s *Session) wipe(ctx context.Context) error { return s.backend.Traces.Sweep(ctx, s.Prefix) }
+func (s *Session) wipe(ctx context.Context) error { return s.backend.Purge(ctx, s.Prefix) }
 
 // Cleanup deletes the session's locks and any tables created for it. It has its own timeout so
 // that it also works after an interrupt.
 func (s *Session) Cleanup() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*backend.ReachTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*connect.Timeout)
 	defer cancel()
 	if err := s.wipe(ctx); err != nil {
 		return err
 	}
-	return s.backend.Unmake(ctx)
+	return s.backend.DropCreatedTables(ctx)
 }
