@@ -36,7 +36,7 @@ func laws(t *testing.T, servers ...*servertest.Consul) {
 		},
 		Leftovers:   admin.kept,
 		TTL:         time.Second, // the shortest that the servers of tests allow
-		DoubleTTL:   consullock.Traits().Twice,
+		DoubleTTL:   true,
 		ExpiryDelay: time.Second,
 	})
 }

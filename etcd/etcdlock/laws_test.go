@@ -23,6 +23,6 @@ func TestLaws(t *testing.T) {
 		},
 		Leftovers:   admin.kept,
 		TTL:         time.Second, // the shortest that etcd has
-		ExpiryDelay: etcdlock.Traits().Late,
+		ExpiryDelay: time.Second,
 	})
 }

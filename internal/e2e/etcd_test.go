@@ -67,7 +67,7 @@ func etcdLaws(t *testing.T, endpoints ...string) {
 			return int(left.Count + far.Count), nil
 		},
 		TTL:         time.Second,
-		ExpiryDelay: etcdlock.Traits().Late,
+		ExpiryDelay: time.Second,
 	})
 }
 

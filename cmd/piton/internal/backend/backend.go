@@ -30,7 +30,6 @@ import (
 	"github.com/pitonlock/piton"
 	public "github.com/pitonlock/piton/backend"
 	"github.com/pitonlock/piton/internal/sqlerr"
-	"github.com/pitonlock/piton/internal/traits"
 	"github.com/pitonlock/piton/memlock"
 	"github.com/pitonlock/piton/sqlguard"
 	"github.com/pitonlock/piton/sqlite/sqlitelock"
@@ -46,7 +45,6 @@ type Backend struct {
 	Warnings    []string     // settings under which it may forget locks, a sentence each
 	Faults      []string     // of the server's version, by which a lease may end too early, likewise
 	Traces      Traces
-	Traits      traits.Traits
 
 	look bool                            // make no tables
 	made func(ctx context.Context) error // nil, or removes the tables that opening it has made
@@ -124,7 +122,6 @@ func connect(ctx context.Context, raw string, look bool) (Backend, error) {
 	switch u.Scheme {
 	case "memory":
 		b.Coordinator, b.Close, b.Local, b.Traces = memlock.New(), noClose, true, noTraces{}
-		b.Traits = memlock.Traits()
 	case "sqlite":
 		err = b.openSQLite(u)
 	case "redis", "rediss", "redis+sentinel", "rediss+sentinel", "redis+cluster", "rediss+cluster":
@@ -161,7 +158,6 @@ func (b *Backend) openSQLite(u *url.URL) error {
 		return &silentError{fmt.Sprintf("coordinator %s cannot be opened: %v", b.Redacted, err), err}
 	}
 	b.Coordinator, b.Close, b.Traces = c, c.Close, fileTraces{u.String()}
-	b.Traits = sqlitelock.Traits()
 	return nil
 }
 
@@ -181,7 +177,6 @@ func (b *Backend) openMySQLLocks(ctx context.Context, raw string) error {
 		return err
 	}
 	b.Coordinator, b.Close, b.Traces = c, closeDB, sqlTraces{db: db, column: "`lock`"}
-	b.Traits = sqllock.Traits()[0]
 	return nil
 }
 

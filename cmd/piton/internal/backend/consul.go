@@ -40,7 +40,6 @@ func (b *Backend) openConsul(ctx context.Context, raw string) error {
 	defer cancel()
 	b.Warnings, _ = c.Check(check) // an ACL token that may not ask has no use for them
 	b.Traces = consulTraces{client}
-	b.Traits = consullock.Traits()
 	b.Coordinator, b.Close = c, noClose
 	return nil
 }

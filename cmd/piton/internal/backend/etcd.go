@@ -43,7 +43,6 @@ func (b *Backend) openEtcd(ctx context.Context, raw string) error {
 	defer cancel()
 	b.Faults, _ = c.Check(ctx) // a user that may not ask has no use for them
 	b.Traces = etcdTraces{client}
-	b.Traits = etcdlock.Traits()
 	b.Coordinator, b.Close = c, client.Close
 	return nil
 }

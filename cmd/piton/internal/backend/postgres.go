@@ -89,7 +89,6 @@ func (b *Backend) openPostgresLocks(ctx context.Context, raw string) error {
 		return err
 	}
 	b.Close, b.Traces = end, sqlTraces{db: db, column: `"lock"`}
-	b.Traits = sqllock.Traits()[0]
 	return nil
 }
 

@@ -43,7 +43,7 @@ func (b *Backend) openRedis(ctx context.Context, raw string) error {
 		defer cancel()
 		b.Warnings, _ = c.Check(ctx) // a user that may not ask has no use for them
 	}
-	b.Traces, b.Traits = redisTraces{client, "piton:{"}, redislock.Traits()
+	b.Traces = redisTraces{client, "piton:{"}
 	b.Coordinator, b.Close = c, func() error { return errors.Join(c.Close(), client.Close()) }
 	return nil
 }

@@ -43,7 +43,7 @@ func (b *Backend) openRedlock(ctx context.Context, raw string) error {
 		return errors.Join(err, c.Close(), closeAll(clients))
 	}
 	b.Warnings = <-warnings
-	b.Traces, b.Traits = redlockTraces{clients}, redlock.Traits()
+	b.Traces = redlockTraces{clients}
 	b.Coordinator, b.Close = c, func() error { return errors.Join(c.Close(), closeAll(clients)) }
 	return nil
 }
