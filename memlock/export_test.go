@@ -1,7 +1,7 @@
 package memlock
 
-// Forget simulates a total loss of data.
-func (c *Coordinator) Forget() {
+// Wipe simulates a total loss of data.
+func (c *Coordinator) Wipe() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastToken = 0
@@ -9,8 +9,8 @@ func (c *Coordinator) Forget() {
 	clear(c.hugeTokens)
 }
 
-// Kept returns the number of lock and watcher entries in memory.
-func (c *Coordinator) Kept() int {
+// Entries returns the number of lock and watcher entries in memory.
+func (c *Coordinator) Entries() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.locks) + len(c.watchers)

@@ -12,11 +12,11 @@ import (
 	"github.com/pitonlock/piton/memlock"
 )
 
-func TestLaws(t *testing.T) {
+func TestConformance(t *testing.T) {
 	c := memlock.New()
 	locktest.Run(t, locktest.Harness{
 		New:  func(context.Context) (piton.Coordinator, error) { return c, nil },
-		Wipe: func(context.Context) error { c.Forget(); return nil },
+		Wipe: func(context.Context) error { c.Wipe(); return nil },
 		Leftovers: func(_ context.Context, prefix string) (int, error) {
 			list, err := c.List(context.Background(), prefix, 0)
 			return len(list), err
@@ -24,7 +24,7 @@ func TestLaws(t *testing.T) {
 	})
 }
 
-// Locks that nobody released are forgotten, too, when new ones come.
+// Expired entries are swept as new locks are acquired.
 func TestExpiredLocksAreCleanedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := memlock.New()
@@ -35,7 +35,7 @@ func TestExpiredLocksAreCleanedUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Millisecond) // about a hundred are held at a time
-			most = max(most, c.Kept())
+			most = max(most, c.Entries())
 		}
 		if most > 300 {
 			t.Errorf("up to %d entries were kept for 100 locks held", most)

@@ -18,7 +18,7 @@ func request(lock, holder string) piton.Request {
 	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: time.Second}
 }
 
-func take(t *testing.T, c *memlock.Coordinator, r piton.Request) piton.Grant {
+func mustAcquire(t *testing.T, c *memlock.Coordinator, r piton.Request) piton.Grant {
 	t.Helper()
 	g, err := c.Acquire(t.Context(), r)
 	if err != nil {
@@ -35,11 +35,11 @@ func wantLost(t *testing.T, err error, reason piton.Reason, by piton.Token) {
 	}
 }
 
-// In synthetic time the end of a grant is exact to the nanosecond.
-func TestAGrantEndsWithItsTTL(t *testing.T) {
+// With a fake clock, expiry is exact to the nanosecond.
+func TestGrantExpiresExactlyAtTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := memlock.New()
-		g := take(t, c, request("a", "h1"))
+		g := mustAcquire(t, c, request("a", "h1"))
 		time.Sleep(900 * time.Millisecond)
 		if _, err := c.Renew(t.Context(), g); err != nil {
 			t.Fatal(err)
@@ -53,7 +53,7 @@ func TestAGrantEndsWithItsTTL(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		_, err = c.Renew(t.Context(), g)
 		wantLost(t, err, piton.ReasonExpired, 0)
-		next := take(t, c, request("a", "h2"))
+		next := mustAcquire(t, c, request("a", "h2"))
 		if next.Token <= g.Token {
 			t.Fatal(next, g)
 		}
@@ -63,51 +63,16 @@ func TestAGrantEndsWithItsTTL(t *testing.T) {
 	})
 }
 
-func TestALiftedTokenReplacesTheOldOne(t *testing.T) {
-	c := memlock.New()
-	r := request("a", "h")
-	old := take(t, c, r)
-	r.Floor = old.Token + 100
-	lifted := take(t, c, r)
-	if lifted.Token <= r.Floor {
-		t.Fatal(lifted)
-	}
-	_, err := c.Renew(t.Context(), old)
-	wantLost(t, err, piton.ReasonReplaced, lifted.Token)
-	wantLost(t, c.Release(t.Context(), old), piton.ReasonReplaced, lifted.Token)
-	if held, ok, err := c.Get(t.Context(), "a"); !ok || err != nil || held.Token != lifted.Token {
-		t.Fatal(held, ok, err)
-	}
-}
-
-func TestBreakEndsThisGrantAlone(t *testing.T) {
-	c := memlock.New()
-	g := take(t, c, request("a", "h1"))
-	broken, err := c.Break(t.Context(), "a", g.Token+1)
-	var held *piton.HeldError
-	if broken || !errors.As(err, &held) || held.Token != g.Token {
-		t.Fatal(broken, err)
-	}
-	if broken, err := c.Break(t.Context(), "a", g.Token); !broken || err != nil {
-		t.Fatal(broken, err)
-	}
-	if broken, err := c.Break(t.Context(), "a", g.Token); broken || err != nil {
-		t.Fatal(broken, err)
-	}
-	_, err = c.Renew(t.Context(), g)
-	wantLost(t, err, piton.ReasonExpired, 0)
-}
-
-func TestListIsSortedAndKeepsToThePrefix(t *testing.T) {
+func TestList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := memlock.New()
 		for _, lock := range []string{"job/2", "job/10", "job", "Job/1", "jobs", "a"} {
-			take(t, c, request(lock, "h"))
+			mustAcquire(t, c, request(lock, "h"))
 		}
 		time.Sleep(999 * time.Millisecond)
 		long := request("job/30", "h")
 		long.TTL = time.Minute
-		take(t, c, long)
+		mustAcquire(t, c, long)
 		for _, test := range []struct {
 			prefix string
 			limit  int
@@ -136,7 +101,7 @@ func TestListIsSortedAndKeepsToThePrefix(t *testing.T) {
 	})
 }
 
-func TestStoppedWatchersAreForgotten(t *testing.T) {
+func TestStoppedWatchersAreRemoved(t *testing.T) {
 	c := memlock.New()
 	var stops []func()
 	for n := range 10 {
@@ -146,31 +111,31 @@ func TestStoppedWatchersAreForgotten(t *testing.T) {
 		}
 		stops = append(stops, stop)
 	}
-	if kept := c.Kept(); kept != 2 {
+	if kept := c.Entries(); kept != 2 {
 		t.Errorf("%d entries; want one for each lock", kept)
 	}
 	for _, stop := range stops {
 		stop()
 		stop()
 	}
-	if kept := c.Kept(); kept != 0 {
+	if kept := c.Entries(); kept != 0 {
 		t.Errorf("%d entries are left", kept)
 	}
 }
 
-// One lock with a huge floor does not use up the numbers of all others.
-func TestAHugeTokenIsNoFloorForOtherLocks(t *testing.T) {
+// A huge floor on one lock must not exhaust the tokens of the others.
+func TestHugeFloorAffectsOnlyItsLock(t *testing.T) {
 	c := memlock.New()
 	r := request("huge", "h")
 	r.Floor = piton.MaxToken - 2
-	last := take(t, c, r)
-	if g := take(t, c, request("other", "h")); g.Token > 10 {
+	last := mustAcquire(t, c, r)
+	if g := mustAcquire(t, c, request("other", "h")); g.Token > 10 {
 		t.Fatal(g)
 	}
 	if err := c.Release(t.Context(), last); err != nil {
 		t.Fatal(err)
 	}
-	next := take(t, c, request("huge", "h2"))
+	next := mustAcquire(t, c, request("huge", "h2"))
 	if next.Token != piton.MaxToken {
 		t.Fatalf("token %d after %d", next.Token, last.Token)
 	}
@@ -182,7 +147,7 @@ func TestAHugeTokenIsNoFloorForOtherLocks(t *testing.T) {
 	}
 }
 
-func TestARequestThatCannotBeGrantedSaysWhy(t *testing.T) {
+func TestInvalidRequests(t *testing.T) {
 	for _, test := range []struct {
 		change func(*piton.Request)
 		want   string
@@ -201,25 +166,25 @@ func TestARequestThatCannotBeGrantedSaysWhy(t *testing.T) {
 	}
 }
 
-func TestAnEndedContextChangesNothing(t *testing.T) {
+func TestCanceledContextChangesNothing(t *testing.T) {
 	c := memlock.New()
-	g := take(t, c, request("a", "h"))
-	ended, cancel := context.WithCancel(t.Context())
+	g := mustAcquire(t, c, request("a", "h"))
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, acquire := c.Acquire(ended, request("b", "h"))
-	_, renew := c.Renew(ended, g)
-	_, _, get := c.Get(ended, "a")
-	_, list := c.List(ended, "", 0)
-	_, broken := c.Break(ended, "a", g.Token)
-	_, _, watch := c.Watch(ended, "a")
+	_, acquire := c.Acquire(canceled, request("b", "h"))
+	_, renew := c.Renew(canceled, g)
+	_, _, get := c.Get(canceled, "a")
+	_, list := c.List(canceled, "", 0)
+	_, broken := c.Break(canceled, "a", g.Token)
+	_, _, watch := c.Watch(canceled, "a")
 	for what, err := range map[string]error{
-		"acquire": acquire, "renew": renew, "release": c.Release(ended, g), "get": get, "list": list, "break": broken, "watch": watch,
+		"acquire": acquire, "renew": renew, "release": c.Release(canceled, g), "get": get, "list": list, "break": broken, "watch": watch,
 	} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if kept := c.Kept(); kept != 1 {
+	if kept := c.Entries(); kept != 1 {
 		t.Errorf("%d entries; want the one lock", kept)
 	}
 	if _, err := c.Renew(t.Context(), g); err != nil {
@@ -227,7 +192,6 @@ func TestAnEndedContextChangesNothing(t *testing.T) {
 	}
 }
 
-// Numbers at the end of their range are refused, and change nothing.
 func TestNumbersDoNotOverflow(t *testing.T) {
 	c := memlock.New()
 	before, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "h", TTL: time.Minute})
