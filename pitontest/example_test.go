@@ -14,7 +14,8 @@ import (
 func pay(ctx context.Context, locker *piton.Locker, guard *sqlguard.Guard, invoice int) error {
 	return locker.Do(ctx, "invoices", func(ctx context.Context, lease *piton.Lease) error {
 		return guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
-			_, err := tx.ExecContext(ctx, "UPDATE invoices SET paid = paid + 1 WHERE id = $1", invoice)
+			const query = "UPDATE invoices SET paid = paid + 1 WHERE id = $1"
+			_, err := tx.ExecContext(ctx, query, invoice)
 			return err
 		})
 	})

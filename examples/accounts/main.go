@@ -110,7 +110,8 @@ func parse(args []string, out io.Writer) (settings, error) {
 func serve(ctx context.Context, s settings, work Work, log *slog.Logger) error {
 	options, err := redis.ParseURL(s.redis)
 	if err != nil {
-		return errors.New("--redis is not a URL like redis://HOST:6379") // err would show the password
+		// Do not return err, which may contain the password.
+		return errors.New("--redis is not a URL like redis://HOST:6379")
 	}
 	options.ContextTimeoutEnabled = true // go-redis ignores context deadlines by default
 	client := redis.NewClient(options)
