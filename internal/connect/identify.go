@@ -35,7 +35,7 @@ var (
 
 const (
 	greetingTimeout = 250 * time.Millisecond // for protocols in which the server speaks first
-	responseTimeout = time.Second
+	responseTimeout = 3 * time.Second
 )
 
 var errUnresponsive = errors.New("the server accepts connections but does not respond")

@@ -16,7 +16,7 @@ const (
 	Timeout = 5 * time.Second
 
 	diagnoseAfter   = 600 * time.Millisecond // a slower first request is diagnosed while it runs
-	diagnoseTimeout = 2 * time.Second        // for a diagnosis after the request has failed
+	diagnoseTimeout = 4 * time.Second        // for a diagnosis after the request has failed
 )
 
 // A Server is what a URL claims to point to. The zero value disables diagnosis.
