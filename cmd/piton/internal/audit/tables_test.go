@@ -89,7 +89,7 @@ func TestTables(t *testing.T) {
 				checktest.Fail("table-bypass", "nothing forces"),
 				checktest.Do(s.exec("ALTER TABLE accounts DROP last_fencing_token", "ALTER TABLE accounts ADD last_fencing_token BIGINT NOT NULL DEFAULT 0",
 					"CREATE UNIQUE INDEX by_id ON accounts (id)")),
-				checktest.Pass("table-key", "it has a key"),
+				checktest.Pass("table-key", "has a key"),
 				checktest.Pass("table-token", "last_fencing_token is "),
 				checktest.Pass("table-token-null", "NOT NULL"),
 				checktest.Do(s.exec("ALTER TABLE accounts DROP last_fencing_token", "ALTER TABLE accounts ADD version INTEGER NOT NULL DEFAULT 0")),

@@ -18,8 +18,8 @@ func TestLongMissingPrivilegesAreNamed(t *testing.T) {
 	start(t, env, "run", "--coordinator", d.URL(), "--guard", d.URL(), "l", "--", "true").exits(0)
 	start(t, env, "guard", "install", "--table", "a", "--lock", "'a'").exits(0)
 	start(t, env, "guard", "ledger", "on").exits(0)
-	unprivileged, reader := as(t, d.URL(), "poor", "s3cret"), as(t, d.URL(), "reader", "s3cret")
-	oneLineEach(t, []unusable{
+	unprivileged, reader := withCredentials(t, d.URL(), "poor", "s3cret"), withCredentials(t, d.URL(), "reader", "s3cret")
+	expectOneLineFailures(t, []failureCase{
 		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", unprivileged}},
 		{code: exitUsage, want: []string{"permission denied for table piton_fences", "GRANT SELECT ON piton_fences, piton_refusals"}, args: []string{"guard", "status", "--storage", unprivileged}},
 		{code: exitUsage, want: []string{"permission denied for table piton_fences", "; connect as the owner of piton_marks"}, args: []string{"guard", "ledger", "on", "--storage", unprivileged}},
@@ -52,7 +52,7 @@ func TestLongBlockingTransactionIsNamed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			oneLineEach(t, []unusable{
+			expectOneLineFailures(t, []failureCase{
 				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait, or find it "}, args: []string{"run", "--ttl", "10s", "--guard", url, "l", "--", "echo", "it ran"}},
 				{code: exitUnavailable, want: []string{"a transaction that takes long is using the table; nothing was changed, try again"}, args: []string{"guard", "install", "--storage", url, "--table", "a", "--lock", "'a'"}},
 			})
