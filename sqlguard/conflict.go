@@ -8,20 +8,19 @@ import (
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
 
-// Conflict is how a transaction has lost against another one. Nothing of it is
-// written, and the fence has not been refused: the whole transaction may be run again
-// while the lease lasts.
+// Conflict classifies a failure caused by a concurrent transaction. The fence was not rejected,
+// so the whole transaction can be retried while the lease lasts.
 type Conflict int
 
-// The conflicts.
+// The kinds of conflict.
 const (
-	NoConflict    Conflict = iota // no error, or one of another kind
-	Deadlock                      // both have waited for what the other one had locked
-	Serialization                 // it relies on what the other one has changed since
-	LockTimeout                   // it has waited for a lock as long as it may; SQLite: busy
+	NoConflict    Conflict = iota // no error, or another kind of error
+	Deadlock                      // chosen as a deadlock victim
+	Serialization                 // another transaction changed data that this one had read
+	LockTimeout                   // timed out waiting for a lock; on SQLite, the database is busy
 )
 
-// String returns a word for messages.
+// String returns a short description of c.
 func (c Conflict) String() string {
 	switch c {
 	case NoConflict:
@@ -36,9 +35,8 @@ func (c Conflict) String() string {
 	return fmt.Sprintf("Conflict(%d)", int(c))
 }
 
-// ConflictOf tells by the driver's error, which errors.As still finds, how a transaction
-// has lost: one of [Guard.Tx], or one of the caller's own that was admitted and then
-// rolled back. What is unknown or stale is no conflict.
+// ConflictOf classifies the driver error in err. A stale fence or an unknown outcome is never a
+// conflict. If you manage the transaction yourself, roll it back before you retry.
 func ConflictOf(err error) Conflict {
 	if err == nil || errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrStale) {
 		return NoConflict
@@ -56,7 +54,7 @@ func ConflictOf(err error) Conflict {
 		return Deadlock
 	case 1020: // record has changed since last read: MariaDB's innodb_snapshot_isolation
 		return Serialization
-	case 1205, 3572: // and NOWAIT
+	case 1205, 3572: // lock wait timeout, NOWAIT
 		return LockTimeout
 	}
 	const busy, locked, busySnapshot = 5, 6, 5 | 2<<8

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/memlock"
@@ -14,7 +15,13 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	var db *sql.DB // sql.Open("pgx", "postgres://...")
+	db, err := sql.Open("pgx", "postgres://app@localhost/app") // import a driver
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
+	coordinator := memlock.New() // or redislock, etcdlock, ...
+
 	guard, err := sqlguard.New(db, sqlguard.Postgres)
 	if err != nil {
 		log.Fatal(err)
@@ -22,7 +29,7 @@ func Example() {
 	if err := guard.Migrate(ctx); err != nil { // once, or at every start
 		log.Fatal(err)
 	}
-	locker, err := piton.New(memlock.New(), piton.WithGuards(guard))
+	locker, err := piton.New(coordinator, piton.WithGuards(guard))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -34,13 +41,64 @@ func Example() {
 	})
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		log.Print("another holder has come since; nothing was written: ", err)
+		log.Print("another holder took over; nothing was written: ", err)
 	case errors.Is(err, piton.ErrUnknown):
-		outcome, err := guard.Outcome(ctx, err) // committed or not: PostgreSQL can tell
-		log.Print(outcome, err)
+		log.Print("the transaction may have committed; see Guard.Outcome: ", err)
 	case err != nil:
 		log.Print(err)
 	}
+}
+
+func ExampleGuard_Admit() {
+	var db *sql.DB
+	var guard *sqlguard.Guard
+	var locker *piton.Locker
+	pay := func(ctx context.Context, lease *piton.Lease) error {
+		tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelSerializable})
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		if err := guard.Admit(ctx, tx, lease.Fence()); err != nil {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, "UPDATE invoices SET paid = true WHERE id = 7"); err != nil {
+			return err
+		}
+		return tx.Commit()
+	}
+	log.Print(locker.Do(context.Background(), "invoices/7", pay))
+}
+
+func ExampleGuard_Outcome() {
+	var guard *sqlguard.Guard
+	var txErr error // returned by guard.Tx; wraps piton.ErrUnknown
+
+	// Use a new context: the lease may have ended.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	outcome, err := guard.Outcome(ctx, txErr)
+	for outcome == sqlguard.Undecided && !errors.Is(err, errors.ErrUnsupported) && ctx.Err() == nil {
+		<-time.After(time.Second)
+		outcome, err = guard.Outcome(ctx, txErr)
+	}
+	log.Print(outcome, err)
+}
+
+// Retry a transaction after a deadlock, a serialization failure or a lock timeout.
+func ExampleConflictOf() {
+	var guard *sqlguard.Guard
+	var locker *piton.Locker
+	var work func(context.Context, *sql.Tx) error
+	retry := func(ctx context.Context, lease *piton.Lease) error {
+		for {
+			err := guard.Tx(ctx, lease.Fence(), work)
+			if sqlguard.ConflictOf(err) == sqlguard.NoConflict || lease.Err() != nil {
+				return err
+			}
+		}
+	}
+	log.Print(locker.Do(context.Background(), "invoices/7", retry))
 }
 
 // A script's transaction begins with this text.
@@ -54,19 +112,20 @@ func ExampleAdmitScript() {
 	// <nil>
 }
 
-// The classic pattern in one statement: the row has the newest token itself.
+// Check the fence and update a row in one statement.
 func ExampleRows_Update() {
 	ctx := context.Background()
 	var db *sql.DB         // sql.Open("pgx", "postgres://...")
-	var lease *piton.Lease // of a lock that all writers of this row take
-	accounts, err := sqlguard.NewRows(sqlguard.Postgres, sqlguard.Columns{Table: "accounts", Key: "id"})
+	var lease *piton.Lease // all writers of the row take this lock
+	columns := sqlguard.Columns{Table: "accounts", Key: "id", Holder: "last_fencing_holder"}
+	accounts, err := sqlguard.NewRows(sqlguard.Postgres, columns)
 	if err != nil {
 		log.Fatal(err)
 	}
 	err = accounts.Update(ctx, db, lease.Fence(), 7, "balance = balance + $1", 25)
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		log.Print("another holder has come since; nothing was written: ", err)
+		log.Print("another holder took over; nothing was written: ", err)
 	case errors.Is(err, sqlguard.ErrNoRow):
 		log.Print("there is no account 7")
 	}

@@ -7,60 +7,59 @@ import (
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
-// sessionOf is the key under which the context of a function of [Guard.Tx] has its session.
-type sessionOf struct{ *Guard }
+// sessionKey is the context key under which Tx passes its session to Outside.
+type sessionKey struct{ *Guard }
 
-// Outside runs fn, whose statements may commit by themselves on MySQL and MariaDB, as
-// TRUNCATE and CREATE TABLE do, within a function of [Guard.Tx], which has them refused
-// otherwise. It takes the context that Tx gave to the function; fn uses the same transaction.
+// Outside lets a [Guard.Tx] callback run statements that commit implicitly on MySQL and MariaDB,
+// such as TRUNCATE and CREATE TABLE. Pass it the context that Tx gave to the callback.
 //
 //	err = guard.Outside(ctx, func() error {
 //		_, err := tx.ExecContext(ctx, "TRUNCATE TABLE scratch")
 //		return err
 //	})
 //
-// The first of these statements commits what the transaction has written until then. They
-// themselves are carried out without a check, even when a newer holder has followed: keep
-// writes out of fn. Then the transaction is admitted again, and what follows is
-// committed or rolled back by itself. After an error it can write no more. On PostgreSQL and SQLite
-// nothing commits by itself, and Outside only calls fn.
+// The first such statement commits the transaction's earlier writes. Statements in fn are not
+// fenced and run even for a stale holder, so keep other writes out of fn. Afterwards Outside checks
+// the fence again. If fn or that check fails, all later writes are rejected.
+//
+// On PostgreSQL and SQLite, Outside just calls fn.
 func (g *Guard) Outside(ctx context.Context, fn func() error) (err error) {
 	if g.dialect != MySQL {
 		return fn()
 	}
-	s, ok := ctx.Value(sessionOf{g}).(*session)
+	s, ok := ctx.Value(sessionKey{g}).(*session)
 	if !ok {
-		return errors.New("sqlguard: outside: the context is none that Tx of this guard has given to its function")
+		return errors.New("sqlguard: Outside needs the context that this guard's Tx gave to its callback")
 	}
-	if _, err := s.tx.ExecContext(ctx, g.sql["open"]); err != nil {
-		return g.explain("outside", guardsql.WithCause(ctx, err))
+	if _, err := s.tx.ExecContext(ctx, g.sql["read-write"]); err != nil {
+		return pkg.Explain("outside", guardsql.WithCause(ctx, err))
 	}
-	inside := false
+	readmitted := false
 	defer func() {
-		if !inside { // also when fn has panicked
-			err = errors.Join(err, s.shut())
+		if !readmitted { // also when fn has panicked
+			err = errors.Join(err, s.blockWrites())
 		}
 	}()
 	if err := fn(); err != nil {
 		return err
 	}
-	if err := s.admit(ctx); err != nil { // which begins a transaction, unless the old one is still there
+	if err := s.admit(ctx); err != nil { // begins a new transaction if fn committed
 		return err
 	}
-	// From here on the session may only read again, but not the transaction under way.
-	if _, err := s.tx.ExecContext(ctx, g.sql["close"]); err != nil {
-		return g.explain("outside", guardsql.WithCause(ctx, err))
+	// The current transaction stays writable; any later one is read-only.
+	if _, err := s.tx.ExecContext(ctx, g.sql["read-only"]); err != nil {
+		return pkg.Explain("outside", guardsql.WithCause(ctx, err))
 	}
-	inside = true
-	return s.open(ctx)
+	readmitted = true
+	return s.openReceipt(ctx)
 }
 
-// shut has the server refuse whatever the function goes on to write. The context of Outside
-// may be over by then, and the transaction's not.
-func (s *session) shut() error {
-	ctx, cancel := context.WithTimeout(s.ctx, s.guard.limit())
+// blockWrites rolls back and makes the session read-only. It uses its own timeout because the
+// context given to Outside may be canceled while the transaction continues.
+func (s *session) blockWrites() error {
+	ctx, cancel := context.WithTimeout(s.ctx, guardsql.CommitTimeout(s.guard.CommitTimeout))
 	defer cancel()
-	_, closed := s.tx.ExecContext(ctx, s.guard.sql["close"])
-	_, lost := s.tx.ExecContext(ctx, "ROLLBACK")
-	return errors.Join(closed, lost)
+	_, setErr := s.tx.ExecContext(ctx, s.guard.sql["read-only"])
+	_, rollbackErr := s.tx.ExecContext(ctx, "ROLLBACK")
+	return errors.Join(setErr, rollbackErr)
 }

@@ -15,38 +15,35 @@ import (
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
 
-// ErrNoRow is returned by [Rows] when no row has the key. It is not a refusal.
+// ErrNoRow is returned by [Rows] if no row has the given key. It says nothing about the fence.
 var ErrNoRow = errors.New("sqlguard: no row has this key")
 
-// Columns names the table that [Rows] guards. Names are written as the database
-// stores them, without quotes; letters, digits and underscores. [Columns.Migrate] adds
-// those for token and holder to a table that is there.
+// Columns describes a table guarded by [Rows]. Give names unquoted, as the database stores them,
+// using only letters, digits and underscores. [Columns.Migrate] adds the token and holder columns.
 type Columns struct {
 	Table  string // "accounts" or "schema.accounts"
-	Key    string // the column that identifies a row; unique
-	Token  string // integer of 64 bits, NULL or 0 before the first write; default "last_fencing_token"
-	Holder string // text, NULL before the first write; "" when the table has none
+	Key    string // a unique column
+	Token  string // 64-bit integer, initially NULL or 0; the default is "last_fencing_token"
+	Holder string // optional text column
 }
 
-// Rows guards the rows of a table that carry the newest token themselves, the
-// pattern UPDATE ... SET ..., last_fencing_token = t WHERE ... AND
-// last_fencing_token < t with its gaps closed. A row is a fence domain of its
-// own: use one lock for all writers of a row, and read what a write depends on
-// by [Rows.Read], which seals the row.
+// Rows fences individual rows by storing the newest token in each row, without piton_marks. All
+// writers of a row must use the same lock. Acquiring the lock does not seal the row, so use
+// [Rows.Read] to read values that a write depends on.
 //
-// Without a holder column the number alone decides: should a coordinator that
-// lost its memory grant one token twice, both holders are let in.
+// Without a holder column, only tokens are compared. If a coordinator loses its data and grants a
+// token twice, both holders can then write.
 type Rows struct {
 	dialect Dialect
-	columns Columns
+	columns Columns // quoted
 }
 
 var identifier = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,62}$`)
 
-// NewRows returns a guard for the rows of c.Table. It sends nothing.
+// NewRows returns a guard for the rows of c.Table. It fails if d or a name in c is invalid.
 func NewRows(d Dialect, c Columns) (*Rows, error) {
-	if _, ok := statements[d]; !ok {
-		return nil, fmt.Errorf("sqlguard: unknown dialect %v; want sqlguard.Postgres, sqlguard.MySQL or sqlguard.SQLite", d)
+	if err := d.validate(); err != nil {
+		return nil, err
 	}
 	if c.Token == "" {
 		c.Token = "last_fencing_token"
@@ -81,7 +78,8 @@ func NewRows(d Dialect, c Columns) (*Rows, error) {
 
 func quote(d Dialect, what, name string) (string, error) {
 	if !identifier.MatchString(name) {
-		return "", fmt.Errorf("sqlguard: the %s %q is not a plain SQL name; want a letter or underscore, then up to 62 letters, digits or underscores", what, name)
+		return "", fmt.Errorf("sqlguard: the %s %q is not a plain SQL name; "+
+			"want up to 63 letters, digits or underscores, not starting with a digit", what, name)
 	}
 	if d == MySQL {
 		return "`" + name + "`", nil
@@ -89,10 +87,8 @@ func quote(d Dialect, what, name string) (string, error) {
 	return `"` + name + `"`, nil
 }
 
-// Read seals the row under f and reads columns of it into dest, for a write that
-// depends on what was read: from then on, and once tx has committed, no older
-// holder can change the row. [ErrNoRow] when there is none, a *[piton.StaleError]
-// when the row has a newer token or the same of another holder.
+// Read records f in the row with the given key and scans the named columns into dest. Unless tx
+// rolls back, no earlier holder can change the row afterwards. The errors are as for [Rows.Update].
 func (r *Rows) Read(ctx context.Context, tx *sql.Tx, f piton.Fence, key any, columns []string, dest ...any) error {
 	if len(columns) == 0 || len(columns) != len(dest) {
 		return fmt.Errorf("sqlguard: read: %d columns for %d destinations", len(columns), len(dest))
@@ -107,176 +103,170 @@ func (r *Rows) Read(ctx context.Context, tx *sql.Tx, f piton.Fence, key any, col
 	if err := r.Update(ctx, tx, f, key, ""); err != nil {
 		return err
 	}
-	// The row is locked by this transaction now, so reading it is still the same step.
-	query := "SELECT " + strings.Join(quoted, ", ") + " FROM " + r.columns.Table + " WHERE " + r.columns.Key + " = " + r.place(1)
-	if r.dialect == MySQL {
-		query += " FOR UPDATE" // under REPEATABLE READ a plain SELECT may show an older state
-	}
-	err := tx.QueryRowContext(ctx, query, key).Scan(dest...)
+	// The update has locked the row, so it cannot change before this read.
+	err := tx.QueryRowContext(ctx, r.selectByKey(quoted...), key).Scan(dest...)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: %s in %s", ErrNoRow, r.columns.Key, r.columns.Table)
 	}
 	return err
 }
 
-// Querier is where [Rows.Update] runs: a *sql.Tx, or a *sql.DB or *sql.Conn when the update is
-// all there is to do.
+// Querier is implemented by *sql.DB, *sql.Conn and *sql.Tx.
 type Querier interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// Update changes the row with the key in one statement with the check of f, and
-// records f in the row. set is the list of assignments in SQL, such as
-// "balance = balance + $1", with the placeholders of the database for args; ""
-// only seals. It must not come from outside of the program.
+// Update checks f, changes the row with the given key and records f in it, all in one statement.
+// The set argument is a list of SQL assignments with placeholders for args, such as
+// "balance = balance + $1". It must not contain untrusted input. An empty set only records f.
 //
-// The row's token may be older than f (it is raised) or f itself (a holder may
-// write as often as it likes). Otherwise the result is a *[piton.StaleError]; a
-// row that does not exist is [ErrNoRow]. How many rows the driver says were
-// changed plays no part, so MySQL's two ways of counting give the same result.
+// Update returns [ErrNoRow] if there is no such row, and a *[piton.StaleError] if the row has a
+// newer token, or the same token from another holder.
 //
-// Outside of a transaction the update is committed when Update returns nil. If the
-// connection is lost or ctx ends before the answer, it may have been carried out or not: the
-// error is [piton.ErrUnknown] then, and also when a connection could not be had in time or the
-// driver has refused an argument. Read the row, or use a transaction of [Guard.Tx], whose
-// outcome [Guard.Outcome] tells.
+// Outside a transaction, a lost connection or a canceled ctx yields an error wrapping
+// [piton.ErrUnknown]: read the row to see whether it changed. So do client-side errors that cannot
+// be told apart from these, such as an unsupported argument type.
 func (r *Rows) Update(ctx context.Context, db Querier, f piton.Fence, key any, set string, args ...any) error {
 	if tx, ok := db.(*sql.Tx); db == nil || ok && tx == nil {
 		return errors.New("sqlguard: update: the transaction is nil")
 	}
-	if err := validate(f); err != nil {
+	if err := pkg.Validate(f); err != nil {
 		return err
 	}
-	if found, err := r.write(ctx, db, f, key, set, args); found || err != nil {
+	if found, err := r.tryUpdate(ctx, db, f, key, set, args); found || err != nil {
 		return err
 	}
-	mark, err := r.compare(ctx, db, f, key)
+	// No row matched. Find out why.
+	mark, err := r.checkRow(ctx, db, f, key)
 	switch {
 	case err != nil:
 		return err
 	case mark.Token < f.Token:
-		return fmt.Errorf("%w that may be changed: it appeared in %s only now, or a trigger leaves it as it is", ErrNoRow, r.columns.Table)
+		return fmt.Errorf("%w in %s: it was inserted concurrently, or a trigger suppressed the update",
+			ErrNoRow, r.columns.Table)
 	case r.dialect == MySQL:
-		return nil // nothing had to be changed, and a trigger has hidden that the row was found
+		return nil // the update changed nothing, and a trigger hid the match
 	}
-	// A trigger has suppressed an update that changes nothing, or another goroutine of the
-	// holder has made the row since.
-	if found, err := r.write(ctx, db, f, key, set, args); found || err != nil {
+	// The row already has f. Either a trigger suppressed a no-op update, or the same holder has
+	// just inserted the row, in which case the update must still be applied.
+	if found, err := r.tryUpdate(ctx, db, f, key, set, args); found || err != nil {
 		return err
 	}
-	_, err = r.compare(ctx, db, f, key)
+	_, err = r.checkRow(ctx, db, f, key)
 	return err
 }
 
-// unanswered adds [piton.ErrUnknown] to an error after which the update may be in force.
-func unanswered(db Querier, err error) error {
-	var network *net.OpError
+// wrapIfUnknown adds [piton.ErrUnknown] to err if the update may have committed.
+func wrapIfUnknown(db Querier, err error) error {
+	var netErr *net.OpError
 	_, inTx := db.(*sql.Tx)
-	refused := sqlerr.State(err) != "" && !guardsql.InDoubt(err) || sqlerr.MySQL(err) != 0 || sqlerr.SQLite(err) != 0
-	if inTx || refused || errors.As(err, &network) && network.Op == "dial" {
+	fromServer := sqlerr.State(err) != "" || sqlerr.MySQL(err) != 0 || sqlerr.SQLite(err) != 0
+	rejected := fromServer && !guardsql.InDoubt(err)
+	neverSent := errors.As(err, &netErr) && netErr.Op == "dial"
+	if inTx || rejected || neverSent {
 		return err
 	}
-	return fmt.Errorf("%w: it was not answered, so it may or may not have been carried out: %w", piton.ErrUnknown, err)
+	return fmt.Errorf("%w; check the row before retrying: %w", piton.ErrUnknown, err)
 }
 
-// write tells whether the UPDATE has found the row with a token that f may follow.
-func (r *Rows) write(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (found bool, err error) {
-	kept, err := r.send(ctx, db, f, key, set, args)
+// tryUpdate runs the conditional UPDATE and reports whether it matched a row.
+func (r *Rows) tryUpdate(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (found bool, err error) {
+	stored, err := r.execUpdate(ctx, db, f, key, set, args)
 	switch {
 	case err != nil:
-		return false, fmt.Errorf("sqlguard: update of %s under token %d: %w", r.columns.Table, f.Token, unanswered(db, err))
-	case kept != 0 && kept != int64(f.Token):
-		return false, fmt.Errorf("sqlguard: the column %s of %s has made %d of the token %d, and would let stale holders in; want an integer of 64 bits",
-			r.columns.Token, r.columns.Table, kept, f.Token)
+		return false, fmt.Errorf("sqlguard: update of %s under token %d: %w",
+			r.columns.Table, f.Token, wrapIfUnknown(db, err))
+	case stored != 0 && stored != int64(f.Token):
+		return false, fmt.Errorf("sqlguard: column %s of %s stored %d for token %d; use a 64-bit integer",
+			r.columns.Token, r.columns.Table, stored, f.Token)
 	}
-	return kept != 0, nil
+	return stored != 0, nil
 }
 
-// send returns the token that the row has kept, 0 when the UPDATE has found none.
-func (r *Rows) send(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (kept int64, err error) {
-	query, all := r.statement(f, key, set, args)
+// execUpdate returns the token as the row stored it, or 0 if no row matched.
+func (r *Rows) execUpdate(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (stored int64, err error) {
+	query, all := r.buildUpdate(f, key, set, args)
 	if r.dialect == MySQL {
 		result, err := db.ExecContext(ctx, query, all...)
-		if sqlerr.MySQL(err) == 4140 { // MariaDB in Oracle's mode assigns to a column once
-			result, err = db.ExecContext(ctx, strings.Replace(query, r.told(), "", 1), all...)
+		if sqlerr.MySQL(err) == 4140 { // MariaDB's Oracle mode forbids assigning a column twice
+			result, err = db.ExecContext(ctx, strings.Replace(query, r.mysqlReturning(), "", 1), all...)
 		}
 		if err != nil {
 			return 0, err
 		}
-		kept, err := result.LastInsertId() // told also when nothing had to be changed
-		if err != nil || kept != 0 {
-			return kept, err
+		stored, err := result.LastInsertId() // set even if the update changed nothing
+		if err != nil || stored != 0 {
+			return stored, err
 		}
 		changed, err := result.RowsAffected()
 		if changed > 0 {
-			kept = int64(f.Token) // not told in Oracle's mode, and beside a trigger that numbers rows
+			stored = int64(f.Token) // Oracle mode or an inserting trigger leaves LAST_INSERT_ID unset
 		}
-		return kept, err
+		return stored, err
 	}
-	err = db.QueryRowContext(ctx, query, all...).Scan(&kept)
+	err = db.QueryRowContext(ctx, query, all...).Scan(&stored)
 	if errors.Is(err, sql.ErrNoRows) {
 		return 0, nil
 	}
-	return kept, err
+	return stored, err
 }
 
-// integer is how a token, or the column for it, is compared as a number, in a column of any type.
-var integer = map[Dialect]string{
+// castInteger converts an expression of any type to a 64-bit integer.
+var castInteger = map[Dialect]string{
 	Postgres: `CAST(%s AS bigint)`,
 	SQLite:   `CAST(%s AS integer)`,
 	MySQL:    `CAST(%s AS signed)`,
 }
 
-// textOf is how a column, or a placeholder, is compared letter by letter, in any collation.
-var textOf = map[Dialect]string{
+// castBinary makes an expression compare byte by byte, whatever its collation.
+var castBinary = map[Dialect]string{
 	Postgres: `CAST(%s AS text) COLLATE "C"`,
 	SQLite:   `CAST(%s AS text) COLLATE BINARY`,
 	MySQL:    `CAST(CONVERT(%s USING utf8mb4) AS BINARY)`,
 }
 
-// statement builds the UPDATE with its arguments: the caller's, f, the key, f again.
-func (r *Rows) statement(f piton.Fence, key any, set string, args []any) (string, []any) {
+// buildUpdate returns the conditional UPDATE. The caller's arguments come first, so their
+// placeholders keep their numbers.
+func (r *Rows) buildUpdate(f piton.Fence, key any, set string, args []any) (string, []any) {
 	all := append([]any(nil), args...)
-	next := func(v any) string {
+	addArg := func(v any) string {
 		all = append(all, v)
-		return r.place(len(all))
+		return r.placeholder(len(all))
 	}
-	assignments := r.columns.Token + " = " + fmt.Sprintf(integer[r.dialect], next(int64(f.Token)))
-	returning := " RETURNING " + fmt.Sprintf(integer[r.dialect], r.columns.Token)
+	assignments := r.columns.Token + " = " + fmt.Sprintf(castInteger[r.dialect], addArg(int64(f.Token)))
+	returning := " RETURNING " + fmt.Sprintf(castInteger[r.dialect], r.columns.Token)
 	if r.dialect == MySQL {
-		assignments += r.told()
+		assignments += r.mysqlReturning()
 		returning = ""
 	}
 	if set != "" {
 		assignments = set + ", " + assignments
 	}
 	if r.columns.Holder != "" {
-		assignments += ", " + r.columns.Holder + " = " + next(f.Holder)
+		assignments += ", " + r.columns.Holder + " = " + addArg(f.Holder)
 	}
-	query := "UPDATE " + r.columns.Table + " SET " + assignments + " WHERE " + r.columns.Key + " = " + next(key)
+	query := "UPDATE " + r.columns.Table + " SET " + assignments + " WHERE " + r.columns.Key + " = " + addArg(key)
 	token := r.token()
 	if r.columns.Holder == "" {
-		query += " AND " + token + " <= " + next(int64(f.Token))
+		query += " AND " + token + " <= " + addArg(int64(f.Token))
 	} else {
-		query += " AND (" + token + " < " + next(int64(f.Token)) + " OR " + token + " = " + next(int64(f.Token)) +
-			" AND " + fmt.Sprintf(textOf[r.dialect], r.columns.Holder) + " = " + fmt.Sprintf(textOf[r.dialect], next(f.Holder)) + ")"
+		older := token + " < " + addArg(int64(f.Token))
+		sameToken := token + " = " + addArg(int64(f.Token))
+		cast := castBinary[r.dialect]
+		sameHolder := fmt.Sprintf(cast, r.columns.Holder) + " = " + fmt.Sprintf(cast, addArg(f.Holder))
+		query += " AND (" + older + " OR " + sameToken + " AND " + sameHolder + ")"
 	}
 	return query + returning, all
 }
 
-// compare reads what the row has recorded: the error is ErrNoRow, *StaleError, or nil when
-// f may write.
-func (r *Rows) compare(ctx context.Context, db Querier, f piton.Fence, key any) (piton.Fence, error) {
+// checkRow reads the fence stored in a row. It fails if the row is missing or f is stale.
+func (r *Rows) checkRow(ctx context.Context, db Querier, f piton.Fence, key any) (piton.Fence, error) {
 	holder := "''"
 	if r.columns.Holder != "" {
 		holder = "COALESCE(" + r.columns.Holder + ", '')"
 	}
-	query := "SELECT " + r.token() + ", " + holder + " FROM " + r.columns.Table +
-		" WHERE " + r.columns.Key + " = " + r.place(1)
-	if r.dialect == MySQL {
-		query += " FOR UPDATE" // under REPEATABLE READ a plain SELECT may show an older state
-	}
+	query := r.selectByKey(r.token(), holder)
 	mark := piton.Fence{Lock: f.Lock}
 	err := db.QueryRowContext(ctx, query, key).Scan(&mark.Token, &mark.Holder)
 	switch {
@@ -291,17 +281,28 @@ func (r *Rows) compare(ctx context.Context, db Querier, f piton.Fence, key any) 
 	return mark, nil
 }
 
-// told has MySQL, which assigns from left to right, tell what the column has kept.
-func (r *Rows) told() string {
+// selectByKey returns a query for the current values of one row.
+func (r *Rows) selectByKey(expressions ...string) string {
+	query := "SELECT " + strings.Join(expressions, ", ") + " FROM " + r.columns.Table +
+		" WHERE " + r.columns.Key + " = " + r.placeholder(1)
+	if r.dialect == MySQL {
+		query += " FOR UPDATE" // under REPEATABLE READ a plain SELECT may see an old snapshot
+	}
+	return query
+}
+
+// mysqlReturning emulates RETURNING. MySQL assigns from left to right, so this second assignment
+// passes the stored token to LAST_INSERT_ID.
+func (r *Rows) mysqlReturning() string {
 	return ", " + r.columns.Token + " = LAST_INSERT_ID(" + r.columns.Token + ")"
 }
 
-// token is what the row has recorded, as a number.
+// token returns an expression for the row's token, with NULL as 0.
 func (r *Rows) token() string {
-	return fmt.Sprintf(integer[r.dialect], "COALESCE("+r.columns.Token+", 0)")
+	return fmt.Sprintf(castInteger[r.dialect], "COALESCE("+r.columns.Token+", 0)")
 }
 
-func (r *Rows) place(n int) string {
+func (r *Rows) placeholder(n int) string {
 	if r.dialect == Postgres {
 		return "$" + strconv.Itoa(n)
 	}

@@ -10,11 +10,12 @@ import (
 // Every dialect has the statements that the code looks up by name.
 func TestStatements(t *testing.T) {
 	want := map[Dialect][]string{
-		Postgres: {"admit", "admitted", "another", "begin", "create", "create-commits", "limits", "locked", "mark", "migrate", "outcome", "probe", "receipt", "script", "seal", "sweep-commits"},
-		MySQL:    {"admitted", "begun", "bind-mariadb", "bind-mysql", "check", "close", "create", "create-commits", "done", "mark", "marked", "old-commits", "open", "outcome", "probe", "probe-commits", "script", "seal", "sweep-commits", "transaction", "unbind-mariadb", "unbind-mysql", "version"},
-		SQLite:   {"admitted", "check", "create", "fenced", "leave", "mark", "probe", "script", "seal"},
+		Postgres: {"admit", "admitted", "admit-untimed", "admit-first", "create", "session-timeouts", "lock-mark", "mark", "migrate", "probe", "script", "seal", "create-commits", "outcome", "receipt", "sweep-commits"},
+		MySQL:    {"admitted", "open-receipt", "configure-mariadb", "configure-mysql", "check", "read-only", "create", "create-commits", "finish-receipt", "mark", "and-admitted", "old-commits", "read-write", "outcome", "probe", "probe-commits", "script", "seal", "sweep-commits", "transaction", "restore-mariadb", "restore-mysql", "version"},
+		SQLite:   {"admitted", "check", "create", "has-triggers", "clear-admitted", "mark", "probe", "script", "seal"},
 	}
 	for d, names := range want {
+		slices.Sort(names)
 		if got := slices.Sorted(maps.Keys(statements[d])); !slices.Equal(got, names) {
 			t.Errorf("%v has the statements %q; want %q", d, got, names)
 		}

@@ -17,25 +17,25 @@ func TestMillisRoundUp(t *testing.T) {
 	}
 }
 
-// Each setting costs every transaction, so that only those are made that lower something.
-func TestFirstSetsWhatIsNeeded(t *testing.T) {
-	lease := Bounds{Wait: time.Second, Idle: time.Second, Statement: time.Second, Unread: time.Second}
-	none := Bounds{Wait: time.Second, Idle: time.Second, Unread: time.Second}
+// Each setting adds to the cost of a transaction, so only necessary ones are sent.
+func TestFirstAdmissionTimeouts(t *testing.T) {
+	lease := Timeouts{LockWait: time.Second, Idle: time.Second, Statement: time.Second, Network: time.Second}
+	none := Timeouts{LockWait: time.Second, Idle: time.Second, Network: time.Second}
 	for name, c := range map[string]struct {
-		own  Limits
-		b    Bounds
+		own  SessionTimeouts
+		b    Timeouts
 		want []string
 	}{
-		"under a lease":                  {Limits{}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout", "tcp_user_timeout"}},
-		"without one":                    {Limits{}, none, []string{"lock_timeout", "idle_in_transaction_session_timeout", "tcp_user_timeout"}},
-		"a session with higher limits":   {Limits{5000, 5000, 5000, 5000}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout", "tcp_user_timeout"}},
-		"a session with lower limits":    {Limits{500, 500, 500, 500}, lease, nil},
-		"a system without the last one":  {Limits{Unread: -1}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout"}},
-		"a transaction that is not open": {Limits{}, Bounds{Statement: time.Second}, []string{"statement_timeout"}},
+		"under a lease":                  {SessionTimeouts{}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout", "tcp_user_timeout"}},
+		"without one":                    {SessionTimeouts{}, none, []string{"lock_timeout", "idle_in_transaction_session_timeout", "tcp_user_timeout"}},
+		"a session with higher limits":   {SessionTimeouts{5000, 5000, 5000, 5000}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout", "tcp_user_timeout"}},
+		"a session with lower limits":    {SessionTimeouts{500, 500, 500, 500}, lease, nil},
+		"a system without the last one":  {SessionTimeouts{Network: -1}, lease, []string{"idle_in_transaction_session_timeout", "statement_timeout"}},
+		"a transaction that is not open": {SessionTimeouts{}, Timeouts{Statement: time.Second}, []string{"statement_timeout"}},
 	} {
-		statement, args := c.own.First(piton.Fence{Lock: "l", Token: 1, Holder: "h"}, c.b)
+		statement, args := c.own.FirstAdmission(piton.Fence{Lock: "l", Token: 1, Holder: "h"}, c.b)
 		var set []string
-		for _, setting := range lowered {
+		for _, setting := range timeoutSettings {
 			if strings.Contains(statement, "set_config('"+setting+"', $6") {
 				set = append(set, setting)
 			}

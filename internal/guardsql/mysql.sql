@@ -1,5 +1,5 @@
--- Values are in the text, as bytes: a statement with arguments takes two round trips, and
--- the character set of a connection need not have every character.
+-- Go substitutes the :name placeholders, with strings in hexadecimal. Bound parameters would cost
+-- an extra round trip, and the connection's character set may not cover every lock name.
 
 -- name: create
 CREATE TABLE IF NOT EXISTS piton_marks (
@@ -12,8 +12,7 @@ CREATE TABLE IF NOT EXISTS piton_marks (
 -- name: probe
 SELECT `lock`, token, holder, sealed_at FROM piton_marks WHERE 1 = 0
 
--- The last transaction in each place of a program: neither server says what became of
--- a COMMIT without an answer.
+-- Commit receipts; see receipt.go.
 -- name: create-commits
 CREATE TABLE IF NOT EXISTS piton_commits (
     writer     BINARY(16) NOT NULL,
@@ -26,34 +25,34 @@ CREATE TABLE IF NOT EXISTS piton_commits (
 -- name: probe-commits
 SELECT writer, place, operation, written_at FROM piton_commits WHERE 1 = 0
 
--- What nobody has written to for a day. Reading locks nothing.
+-- A non-locking read.
 -- name: old-commits
 SELECT writer, place FROM piton_commits WHERE written_at < CURRENT_TIMESTAMP(6) - INTERVAL 1 DAY LIMIT 1000
 
--- One row by its key, since looking for others would wait for open transactions.
+-- Deletes by primary key, because a range scan would wait for open transactions.
 -- name: sweep-commits
 DELETE FROM piton_commits WHERE writer = x':writer' AND place = :place AND written_at < CURRENT_TIMESTAMP(6) - INTERVAL 1 DAY
 
--- name: begun
+-- name: open-receipt
 INSERT INTO piton_commits (writer, place, operation) VALUES (x':writer', :place, :operation) ON DUPLICATE KEY UPDATE operation = VALUES(operation)
 
--- No row is found when the transaction was rolled back in between, or is another one by now,
--- that nobody has admitted.
--- name: done
+-- Matches no row if the server rolled back the opening write or a fence has become stale.
+-- :marked stands for one "and-admitted" clause per fence.
+-- name: finish-receipt
 UPDATE piton_commits SET operation = operation + 1 WHERE writer = x':writer' AND place = :place AND operation = :operation :marked
 
--- name: marked
+-- name: and-admitted
 AND EXISTS (SELECT 1 FROM piton_marks WHERE `lock` = x':lock' AND token = :token AND holder = x':holder' LOCK IN SHARE MODE)
 
--- It waits for the transaction that has the row.
+-- FOR UPDATE waits until the transaction that wrote the receipt has ended.
 -- name: outcome
 SELECT operation FROM piton_commits WHERE writer = x':writer' AND place = :place FOR UPDATE
 
 -- name: mark
 SELECT token, holder FROM piton_marks WHERE `lock` = x':lock'
 
--- The number of affected rows depends on the client's flags; the mark is read
--- back instead. token is assigned last because the other assignments compare it.
+-- The affected-row count depends on client flags, so the caller reads the row back instead.
+-- The token is assigned last because the other assignments need its old value.
 -- name: seal
 INSERT INTO piton_marks (`lock`, token, holder, sealed_at) VALUES (x':lock', :token, x':holder', CURRENT_TIMESTAMP(6))
 ON DUPLICATE KEY UPDATE
@@ -61,8 +60,8 @@ ON DUPLICATE KEY UPDATE
     sealed_at = IF(token < VALUES(token), VALUES(sealed_at), sealed_at),
     token     = GREATEST(token, VALUES(token))
 
--- The outer row is the newest one and stays share-locked. The subquery reads the
--- snapshot of the transaction: 0 means that the snapshot is older than the seal.
+-- The outer query reads and share-locks the latest row. The subquery reads the transaction's
+-- snapshot, and counts 0 if that snapshot predates the seal.
 -- name: check
 SELECT m.token, m.holder,
        (SELECT COUNT(*) FROM piton_marks AS s WHERE s.`lock` = m.`lock` AND s.token = m.token AND s.holder = m.holder)
@@ -73,15 +72,16 @@ LOCK IN SHARE MODE
 -- name: version
 SELECT VERSION()
 
--- Fences in the schema look at two variables of the session: @piton_admitted, the
--- fences as |LOCK=TOKEN=HOLDER| in hexadecimal, and @piton_transaction, since nothing in
--- the server forgets them at the end of the transaction: 'tx' from bind to unbind.
--- The network's timeouts are for a client that freezes in the midst of a statement that it
--- sends, or of an answer that it reads.
--- The session may only read, and the transaction that begins next may also write: what
--- follows a statement that commits by itself is refused by the server. Without autocommit
--- what follows a deadlock is a new transaction, and not committed one by one.
--- name: bind-mariadb
+-- Saves the session's settings in user variables and prepares it for one guarded transaction.
+--
+-- sqlfence's triggers read @piton_admitted, a list of |HEXLOCK=TOKEN=HEXHOLDER|. Variables outlive
+-- transactions, so @piton_transaction says which one the list belongs to. 'tx' means that it is
+-- valid until the guard restores the session.
+--
+-- The session becomes read-only while its next transaction stays writable, so the server rejects
+-- writes after an implicit commit. Autocommit is off so that writes after a deadlock can still be
+-- rolled back. The network timeouts cover a client that freezes while sending or reading.
+-- name: configure-mariadb
 SET @piton_admitted = ':admitted', @piton_transaction = 'tx', @piton_recorded = NULL,
     @piton_wait = @@SESSION.innodb_lock_wait_timeout,
     @piton_idle = @@SESSION.idle_transaction_timeout,
@@ -96,7 +96,7 @@ SET @piton_admitted = ':admitted', @piton_transaction = 'tx', @piton_recorded = 
     SESSION idle_transaction_timeout = IF(@@SESSION.idle_transaction_timeout = 0, :idle, LEAST(@@SESSION.idle_transaction_timeout, :idle)),
     SESSION max_statement_time = IF(@@SESSION.max_statement_time = 0 OR :statement = 0, GREATEST(@@SESSION.max_statement_time, :statement), LEAST(@@SESSION.max_statement_time, :statement))
 
--- name: unbind-mariadb
+-- name: restore-mariadb
 SET @piton_admitted = NULL, @piton_transaction = NULL,
     SESSION innodb_lock_wait_timeout = @piton_wait,
     SESSION net_read_timeout = @piton_read, SESSION net_write_timeout = @piton_write,
@@ -104,10 +104,9 @@ SET @piton_admitted = NULL, @piton_transaction = NULL,
     SESSION max_statement_time = @piton_statement,
     SESSION autocommit = @piton_autocommit, SESSION tx_read_only = @piton_read_only
 
--- MySQL has no bound for an idle transaction; wait_timeout ends the idle
--- connection, which comes to the same. It bounds no statement but SELECT. Its LEAST makes
--- decimals of integers, which are no times.
--- name: bind-mysql
+-- The same for MySQL, which has no timeout for write statements or idle transactions. wait_timeout
+-- closes the idle connection instead. The casts are needed because LEAST returns a DECIMAL.
+-- name: configure-mysql
 SET @piton_admitted = ':admitted', @piton_transaction = 'tx', @piton_recorded = NULL,
     @piton_wait = @@SESSION.innodb_lock_wait_timeout,
     @piton_idle = @@SESSION.wait_timeout,
@@ -120,22 +119,22 @@ SET @piton_admitted = ':admitted', @piton_transaction = 'tx', @piton_recorded = 
     SESSION net_write_timeout = CAST(LEAST(@@SESSION.net_write_timeout, :idle) AS SIGNED),
     SESSION wait_timeout = CAST(LEAST(@@SESSION.wait_timeout, :idle) AS SIGNED)
 
--- name: unbind-mysql
+-- name: restore-mysql
 SET @piton_admitted = NULL, @piton_transaction = NULL,
     SESSION innodb_lock_wait_timeout = @piton_wait,
     SESSION net_read_timeout = @piton_read, SESSION net_write_timeout = @piton_write,
     SESSION wait_timeout = @piton_idle,
     SESSION autocommit = @piton_autocommit, SESSION transaction_read_only = @piton_read_only
 
--- What the transactions of the session may do that begin next, until the next of these two.
--- name: open
+-- These two affect future transactions only.
+-- name: read-write
 SET SESSION TRANSACTION READ WRITE
 
--- name: close
+-- name: read-only
 SET SESSION TRANSACTION READ ONLY
 
--- Outside of a procedure only a failing expression ends a batch: a scalar
--- subquery of two rows.
+-- There is no IF statement outside of stored programs, so a rejected fence evaluates a scalar
+-- subquery with two rows, which fails.
 -- name: script
 SET @piton_token = NULL;
 SELECT token INTO @piton_token FROM piton_marks WHERE `lock` = x':lock' AND token = :token AND holder = x':holder' LOCK IN SHARE MODE;
@@ -146,9 +145,9 @@ PREPARE piton FROM @piton_shown;
 EXECUTE piton;
 DEALLOCATE PREPARE piton;
 
--- The transaction that the session is in, as a number; those of two transactions differ.
--- MariaDB counts the statements that the session has seen, but for those that a transaction
--- has inside. MySQL has a view, which comes with the fences.
+-- An expression whose value differs between any two transactions of a session. On MariaDB it
+-- counts the session's statements, except for the kinds that cannot end a transaction. On MySQL
+-- it reads a view that sqlfence installs.
 -- name: transaction
 (/*M!100000 SELECT CAST(SUM(VARIABLE_VALUE) AS CHAR) FROM information_schema.SESSION_STATUS
     WHERE LEFT(UPPER(VARIABLE_NAME), 4) = 'COM_' AND UPPER(VARIABLE_NAME) NOT IN (
@@ -161,7 +160,8 @@ DEALLOCATE PREPARE piton;
         'COM_SHOW_VARIABLES', 'COM_SHOW_WARNINGS', 'COM_SHOW_STATUS', 'COM_SHOW_FIELDS', 'COM_SHOW_TABLES') */
     /*!50700 SELECT CAST(id AS CHAR) FROM piton_transaction */)
 
--- All values are read before one is set.
+-- Adds a fence to @piton_admitted, first clearing what an earlier transaction left there.
+-- SET evaluates all right-hand sides before it assigns.
 -- name: admitted
 SET @piton_admitted = CONCAT(IF(@piton_transaction = 'tx' OR @piton_transaction = :transaction, COALESCE(@piton_admitted, '|'), '|'), ':admitted'),
     @piton_recorded = IF(@piton_transaction = 'tx' OR @piton_transaction = :transaction, @piton_recorded, NULL),

@@ -15,10 +15,9 @@ CREATE TABLE IF NOT EXISTS piton_commits (
     PRIMARY KEY (writer, place)
 )
 
--- Two tables of marks would let a stale write pass: what one role seals, another does
--- not see. So none is made beside one that is there, nor is one used that hides another.
--- The lock, the letters of piton as a number, is for two roles that begin at once; behind it
--- to_regclass would still answer from its cache.
+-- All roles must use one piton_marks, or they would not see each other's seals. So this fails if
+-- the table exists outside the search_path, or twice within it. The advisory lock ("piton" as a
+-- number) serializes migrations. After waiting for it, read pg_class: to_regclass may be cached.
 -- name: migrate
 DO $piton$
 DECLARE
@@ -29,7 +28,7 @@ BEGIN
     IF current_setting('client_encoding') <> 'UTF8'
         AND NOT (current_setting('client_encoding') = 'SQL_ASCII' AND current_setting('server_encoding') IN ('SQL_ASCII', 'UTF8')) THEN
         RAISE EXCEPTION USING ERRCODE = 'PIT02', MESSAGE = format(
-            'the connection''s client_encoding is %s, by which a lock''s name is another one than to those who send it as UTF-8, so that stale writes would pass; add client_encoding=UTF8 to the connection string',
+            'client_encoding is %s, which alters lock names, so stale writes would pass; add client_encoding=UTF8 to the connection string',
             current_setting('client_encoding'));
     END IF;
     IF used IS NULL THEN
@@ -46,11 +45,11 @@ BEGIN
         {{create}};
     ELSIF used IS NULL THEN
         RAISE EXCEPTION USING ERRCODE = 'PIT02', MESSAGE = format(
-            'the marks of this database are in %s, which user %s does not reach by the search_path %s, and with a table of its own stale writes would pass; set its search_path (ALTER ROLE), or move the table to a schema that all reach (ALTER TABLE %s SET SCHEMA public); only a schema that shares no data with others has its own, by what DDL returns',
+            '%s is not on the search_path of user %s (%s); add its schema, or run ALTER TABLE %s SET SCHEMA public',
             other, current_user, current_setting('search_path'), other);
     ELSIF other IS NOT NULL THEN
         RAISE EXCEPTION USING ERRCODE = 'PIT02', MESSAGE = format(
-            'the search_path %s of user %s reaches two tables of marks, and what is sealed in %s is not seen by those who use %s, so that stale writes would pass; drop the one that is not meant, or take its schema out of the search_path',
+            'search_path %s of user %s has two piton_marks tables, %s and %s; drop one or remove its schema from the search_path',
             current_setting('search_path'), current_user, (SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace WHERE c.oid = used), other);
     END IF;
     SELECT relnamespace INTO home FROM pg_class WHERE oid = coalesce(used, to_regclass('piton_marks'));
@@ -67,11 +66,11 @@ SELECT "lock", token, holder, sealed_at, writer, place, operation FROM piton_mar
 -- name: mark
 SELECT token, holder FROM piton_marks WHERE "lock" = $1
 
--- The CTE sets the bounds of this transaction before anything is waited for; it
--- only ever lowers what is in force. A seal that a crash forgets would let an
--- old holder in again, so synchronous_commit=off is not honoured here.
--- What exists already keeps a repeated or a stale seal from waiting for open transactions.
--- For the advisory lock see admit.
+-- $1 lock, $2 token, $3 holder, $4 lock timeout (ms), $5 idle timeout (ms), $6 advisory key.
+--
+-- The CTE lowers the timeouts before any wait. It also overrides synchronous_commit=off, because
+-- a seal lost in a crash would let the old holder back in. The EXISTS test lets a repeated or
+-- stale seal return without waiting. See "admit" for the advisory lock.
 -- name: seal
 WITH bound AS (
     SELECT set_config('lock_timeout', coalesce(least(nullif((extract(epoch FROM current_setting('lock_timeout')::interval) * 1000)::bigint, 0), nullif($4::bigint, 0)), 0)::text, true),
@@ -86,29 +85,28 @@ ON CONFLICT ("lock") DO UPDATE SET token = excluded.token, holder = excluded.hol
 WHERE m.token < excluded.token
 RETURNING m.token, m.holder
 
--- The row decides: FOR SHARE lets the writers of one holder run side by side and makes a
--- newer seal wait. What follows must not be carried out unless the fence, $3 and $4, is the
--- mark, so the statement fails otherwise, on a cast whose message says what the mark is.
--- name: locked
+-- The admission statements below share these parameters: $1 lock, $2 advisory key, $3 token,
+-- $4 holder, $5 entry for piton.admitted, $6 timeout (ms), $7 name of the timeout for lock waits.
+
+-- FOR SHARE lets one holder's transactions run concurrently and blocks a newer seal. A rejected
+-- fence must also abort the statements pipelined after it. Plain SQL has no RAISE, so the cast to
+-- bigint fails instead, and its message carries the high-water mark to ParseRejection.
+-- name: lock-mark
 coalesce(
     (SELECT CASE WHEN m.token = $3::bigint AND m.holder = $4::text THEN txid_current()::text
             ELSE format('piton: the mark is %s %s', m.token, encode(convert_to(m.holder, 'UTF8'), 'hex')) END
         FROM piton_marks AS m WHERE m."lock" = $1::text FOR SHARE),
     'piton: the mark is 0 ')::bigint
 
--- PostgreSQL lets who wants to share a row pass who waits to change it, so that busy writers
--- would keep a seal waiting for ever. Its advisory locks are first come, first served; each
--- mark has one, which is taken before the row, shared here and alone by a seal. It is only for
--- that order: who does not take it is safe all the same.
+-- Nested CASE expressions force this order:
 --
--- CASE is evaluated from the outside in: the bounds, which hold from here on and only ever
--- lower what is in force; the advisory lock; the row. tcp_user_timeout is for a client that
--- freezes while it reads a long answer: the server then waits for room to send, which is
--- neither idling nor a statement to it. PostgreSQL 11 does not have it; where the system
--- has none, the server would log that.
---
--- Fences in the schema look at piton.admitted. It begins with the transaction's id, so that
--- nothing is carried over to another one.
+-- 1. Lower the timeouts. tcp_user_timeout covers a client that freezes while reading a large
+--    result. It is skipped before PostgreSQL 12 and on systems other than Linux.
+-- 2. Take the shared advisory lock. It is only for fairness: shared row locks overtake a waiting
+--    UPDATE and could starve a seal, whereas advisory locks are granted in order.
+-- 3. Lock and check the high-water mark.
+-- 4. Add the fence to piton.admitted for sqlfence's triggers. The value starts with the
+--    transaction ID, so it is useless to any other transaction.
 -- name: admit
 SELECT CASE
     WHEN CASE WHEN nullif(current_setting($7::text), '0')::interval <= ($6::text || 'ms')::interval THEN true
@@ -119,28 +117,27 @@ SELECT CASE
             ELSE set_config('tcp_user_timeout', $6::text, true) IS NOT NULL END
     THEN {{admitted}} END
 
--- The same where the bounds are in force, or there are none.
--- name: another
+-- "admit" without step 1.
+-- name: admit-untimed
 SELECT {{admitted}}
 
 -- name: admitted
 CASE WHEN pg_advisory_xact_lock_shared('piton_marks'::regclass::oid::int4, $2::int4) IS NOT NULL
-    THEN CASE WHEN {{locked}} IS NOT NULL
+    THEN CASE WHEN {{lock-mark}} IS NOT NULL
     THEN CASE WHEN set_config('piton.admitted', CASE WHEN split_part(current_setting('piton.admitted', true), ' ', 1) = txid_current()::text
                 THEN current_setting('piton.admitted') ELSE txid_current()::text || ' ' END
             || 'piton_marks'::regclass::oid::text || $5::text, true) IS NOT NULL THEN txid_current() END END END
 
--- The first admission of a transaction whose session's own limits are known. It is most of what
--- a fence costs, and most of that is to set up the expressions, casts above all: so it has only
--- the bounds that this transaction needs and the session does not have.
--- name: begin
-SELECT CASE WHEN {{bounds}}
+-- A faster "admit" for the first statement of a transaction. Setting up expressions dominates the
+-- cost of an admission, so FirstAdmission fills in only the timeouts that need lowering.
+-- name: admit-first
+SELECT CASE WHEN {{timeouts}}
     THEN CASE WHEN pg_advisory_xact_lock_shared('piton_marks'::regclass::oid::int4, $2::int4) IS NOT NULL
-    THEN CASE WHEN set_config('piton.admitted', {{locked}} || (' ' || 'piton_marks'::regclass::oid::text) || $5::text, true) IS NOT NULL
+    THEN CASE WHEN set_config('piton.admitted', {{lock-mark}} || (' ' || 'piton_marks'::regclass::oid::text) || $5::text, true) IS NOT NULL
     THEN txid_current() END END END
 
--- What the session allows by itself, in ms; -1 where there is no such limit.
--- name: limits
+-- In milliseconds; -1 if the server does not support the setting.
+-- name: session-timeouts
 SELECT (extract(epoch FROM current_setting('lock_timeout')::interval) * 1000)::bigint,
        (extract(epoch FROM current_setting('idle_in_transaction_session_timeout')::interval) * 1000)::bigint,
        (extract(epoch FROM current_setting('statement_timeout')::interval) * 1000)::bigint,

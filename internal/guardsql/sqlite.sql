@@ -18,25 +18,24 @@ ON CONFLICT ("lock") DO UPDATE SET token = excluded.token, holder = excluded.hol
 WHERE piton_marks.token < excluded.token
 RETURNING token, holder
 
--- A write that changes nothing takes the write lock of the database before it
--- reads, so that the check and the caller's writes are one step, as after BEGIN
--- IMMEDIATE, and no seal can come between.
+-- A no-op UPDATE takes the database's write lock before it reads, like BEGIN IMMEDIATE. No seal
+-- can then come between this check and the caller's writes.
 -- name: check
 UPDATE piton_marks SET token = token WHERE "lock" = ? RETURNING token, holder
 
--- name: fenced
+-- name: has-triggers
 SELECT EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'piton_admitted')
 
--- What fences in the schema look at; from the beginning of a transaction to its COMMIT.
+-- Tells sqlfence's triggers which fences are admitted. The rows are deleted before COMMIT.
 -- name: admitted
 INSERT INTO piton_admitted ("lock", token, holder) VALUES (?, ?, ?)
 ON CONFLICT ("lock") DO UPDATE SET token = excluded.token, holder = excluded.holder
 
--- name: leave
+-- name: clear-admitted
 DELETE FROM piton_admitted
 
--- Token 0 violates the table's own check. An INSERT has the write lock before it
--- reads.
+-- Fails for a rejected fence because token 0 violates the CHECK constraint. An INSERT takes the
+-- write lock even if it inserts nothing.
 -- name: script
 INSERT OR ROLLBACK INTO piton_marks ("lock", token, holder)
 SELECT CAST(x':lock' AS TEXT), 0, 'stale fence, or never sealed in this database'

@@ -15,7 +15,11 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	var pool *pgxpool.Pool // pgxpool.New(ctx, "postgres://...")
+	pool, err := pgxpool.New(ctx, "postgres://app@localhost/app")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer pool.Close()
 	guard, err := pgxguard.New(pool)
 	if err != nil {
 		log.Fatal(err)
@@ -35,9 +39,9 @@ func Example() {
 	})
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		log.Print("another holder has come since; nothing was written: ", err)
+		log.Print("another holder took over; nothing was written: ", err)
 	case errors.Is(err, piton.ErrUnknown):
-		outcome, err := guard.Outcome(ctx, err) // committed or not
+		outcome, err := guard.Outcome(ctx, err)
 		log.Print(outcome, err)
 	case err != nil:
 		log.Print(err)
@@ -52,13 +56,13 @@ func ExampleGuard_Exec() {
 	log.Print(tag.RowsAffected(), err)
 }
 
-// Several statements under the lease, in one round trip, and what one of them returns.
+// Several statements in one round trip, with a callback that reads a result.
 func ExampleGuard_Batch() {
 	var guard *pgxguard.Guard
 	var lease *piton.Lease
 	var balance int64
 	b := &pgx.Batch{}
-	b.Queue("INSERT INTO payments (id, amount) VALUES ($1, $2)", "a7", 10) // refuses to be done twice
+	b.Queue("INSERT INTO payments (id, amount) VALUES ($1, $2)", "a7", 10)
 	b.Queue("UPDATE accounts SET balance = balance - $1 WHERE id = $2 RETURNING balance", 10, 1).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&balance) })
 	err := guard.Batch(lease.Context(), lease.Fence(), b)

@@ -25,27 +25,17 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// eventually polls until ok, for at most ten seconds.
 func eventually(tb testing.TB, ok func() bool, otherwise string) {
 	tb.Helper()
-	ticker := time.NewTicker(2 * time.Millisecond)
-	defer ticker.Stop()
-	end := time.After(10 * time.Second)
-	for !ok() {
-		select {
-		case <-ticker.C:
-		case <-end:
-			tb.Fatal(otherwise)
-		}
-	}
+	servertest.Eventually(tb, 30*time.Second, ok, otherwise)
 }
 
 func fence(lock string, token piton.Token, holder string) piton.Fence {
 	return piton.Fence{Lock: lock, Token: token, Holder: holder}
 }
 
-// database is a new one with marks and the table numbers.
-func database(tb testing.TB) string {
+// newDatabase returns the DSN of a migrated database with a table named numbers.
+func newDatabase(tb testing.TB) string {
 	tb.Helper()
 	dsn := servertest.SharedPostgres(tb).NewDatabase(tb).DSN()
 	s := open(tb, dsn, nil)
@@ -54,10 +44,10 @@ func database(tb testing.TB) string {
 	return dsn
 }
 
-// store is a guard with the connections below it.
+// store is a guard that counts its round trips.
 type store struct {
 	*Guard
-	trips atomic.Int64 // round trips, all connections together
+	trips atomic.Int64 // across all connections
 }
 
 func open(tb testing.TB, dsn string, configure func(*pgxpool.Config)) *store {
@@ -74,11 +64,13 @@ func connect(dsn string, configure func(*pgxpool.Config)) (*store, error) {
 		return nil, err
 	}
 	config.MaxConns = 10
+	// A ping after a pause would add a round trip, or run into a fault meant for a statement.
+	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	s := &store{}
 	dial := config.ConnConfig.DialFunc
 	config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
-		return &counted{Conn: conn, trips: &s.trips}, err
+		return &countingConn{Conn: conn, trips: &s.trips}, err
 	}
 	if configure != nil {
 		configure(config)
@@ -91,21 +83,21 @@ func connect(dsn string, configure func(*pgxpool.Config)) (*store, error) {
 	return s, err
 }
 
-// counted counts how often something is written after something was read.
-type counted struct {
+// countingConn counts a round trip whenever a write follows a read.
+type countingConn struct {
 	net.Conn
 	trips   *atomic.Int64
 	writing atomic.Bool
 }
 
-func (c *counted) Write(b []byte) (int, error) {
+func (c *countingConn) Write(b []byte) (int, error) {
 	if !c.writing.Swap(true) {
 		c.trips.Add(1)
 	}
 	return c.Conn.Write(b)
 }
 
-func (c *counted) Read(b []byte) (int, error) {
+func (c *countingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
 		c.writing.Store(false)
@@ -128,8 +120,8 @@ func (s *store) value(tb testing.TB, key string) (v int64) {
 
 const put = `INSERT INTO numbers VALUES ($1, $2) ON CONFLICT (k) DO UPDATE SET v = excluded.v`
 
-// ways are the ways to write one number under a fence.
-var ways = map[string]func(s *store, ctx context.Context, f piton.Fence, key string, v int64) error{
+// writeMethods each write one number under a fence.
+var writeMethods = map[string]func(s *store, ctx context.Context, f piton.Fence, key string, v int64) error{
 	"tx": func(s *store, ctx context.Context, f piton.Fence, key string, v int64) error {
 		return s.Tx(ctx, f, func(ctx context.Context, tx pgx.Tx) error {
 			_, err := tx.Exec(ctx, put, key, v)
@@ -148,8 +140,8 @@ var ways = map[string]func(s *store, ctx context.Context, f piton.Fence, key str
 	},
 }
 
-// idle checks that every connection is back in the pool or closed.
-func (s *store) idle(tb testing.TB) {
+// wantIdle checks that every connection is back in the pool or closed.
+func (s *store) wantIdle(tb testing.TB) {
 	tb.Helper()
 	eventually(tb, func() bool { return s.pool.Stat().AcquiredConns() == 0 }, "a connection is still in use")
 }

@@ -4,132 +4,95 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
-// Tx runs fn in a transaction that is admitted under f and commits when fn
-// returns nil. fn uses tx with the ctx that it is given, returns every error of its
-// statements, and neither commits nor rolls back. The transaction is READ COMMITTED.
+// Tx runs fn once in a READ COMMITTED transaction admitted under f, and commits if fn returns nil.
+// The callback must use the context it is given, return the errors of its statements, and leave
+// COMMIT and ROLLBACK to Tx.
 //
-// BEGIN and the check are sent with the first statement of fn, in one round trip, so that a
-// fenced transaction has one less than another. A refusal is therefore the answer to that
-// statement, and to every later one, and is what Tx returns; fn has begun by then, so what
-// it does outside of the database comes after its first statement.
+// BEGIN and the fence check are sent together with the first statement. So fn also starts for a
+// stale holder, and all of its statements fail. Run a statement before any other side effect.
 //
-// An error of fn rolls back and is returned; a panic of fn rolls back and goes
-// on. So does the end of ctx, or of its lease, before COMMIT was sent; errors.Is
-// finds its cause. The connection is then closed at once, whatever fn is doing, so
-// that the next holder need not wait. COMMIT itself is not cancelled by ctx: the
-// mark is locked, so it is safe however late, and cancelling it could only make its
-// outcome unknown. When its answer is lost, the error is a *[CommitError], which is
-// [piton.ErrUnknown]. Refusals are those of [Guard.Admit].
+// Tx rolls back if fn fails or panics. If ctx ends before COMMIT is sent, Tx closes the connection
+// at once to unblock the next holder. Cancellation does not interrupt COMMIT, since that would
+// only hide its outcome. The possible errors are:
+//
+//   - a *[piton.StaleError] or [piton.ErrNotSealed], as for [Guard.Admit];
+//   - a *[CommitError], which wraps [piton.ErrUnknown], if the transaction may have committed;
+//   - the error of fn or pgx, or the cancellation cause of ctx. See also [ConflictOf].
 func (g *Guard) Tx(ctx context.Context, f piton.Fence, fn func(ctx context.Context, tx pgx.Tx) error) error {
 	return g.TxAll(ctx, []piton.Fence{f}, fn)
 }
 
-// TxAll is [Guard.Tx] for writes that need several locks: the transaction is admitted
-// under each of the fences, in the order of their locks' names, so that two of them
-// never wait for one another. The error is that of the first one that is refused.
+// TxAll is like [Guard.Tx] for several locks. It checks the fences in order of lock name, to avoid
+// deadlocks, and returns the first rejection.
 func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx context.Context, tx pgx.Tx) error) (err error) {
-	fences, err = guardsql.InOrder(by, fences)
+	fences, err = pkg.SortFences(fences)
 	if err != nil {
 		return err
 	}
-	t := &lazyTx{ctx: ctx, fences: fences, traced: g.traced}
-	if _, err := guardsql.BoundsOf(ctx); err != nil {
-		return guardsql.Explain(by, t.action(), err)
+	op := pkg.Op("transaction", fences[0])
+	t := &lazyTx{ctx: ctx, op: op, fences: fences, noPipeline: g.noPipeline}
+	if _, err := guardsql.TimeoutsFor(ctx); err != nil {
+		return op.Wrap(ctx, err)
 	}
 	t.conn, err = g.pool.Acquire(ctx)
 	if err != nil {
-		return guardsql.Explain(by, t.action(), guardsql.WithCause(ctx, err))
+		return op.Wrap(ctx, err)
 	}
 	t.receipt = g.receipts.Get()
 	defer func() { // also when fn panics
-		t.end(g.patient(ctx))
+		t.end(g.commitContext(ctx))
 		g.recycle(t.receipt, t.conn, err)
 		t.conn.Release()
 	}()
-	cut := g.cutBy(ctx, t.conn)
-	defer cut()
+	detach := g.closeOnCancel(ctx, t.conn)
+	defer detach()
 	err = fn(ctx, t)
 	if err == nil {
-		err = t.begun(ctx) // fn may have sent nothing
+		err = t.ensureBegun(ctx) // fn may have sent nothing
 	}
 	switch {
-	case t.failed != nil && !errors.Is(err, t.failed): // fn has put an error of its own in its place, or none
-		return t.failed
+	case t.err != nil && !errors.Is(err, t.err): // fn replaced the admission error
+		return t.err
 	case err != nil:
-		return guardsql.OfFunction(ctx, err)
-	case cut():
-		return fmt.Errorf("pgxguard: %s: rolled back, because the context ended before COMMIT: %w", t.action(), context.Cause(ctx))
+		return guardsql.ExplainCallback(ctx, err)
+	case !detach():
+		return op.Canceled(ctx)
 	}
 	err = g.commit(ctx, t.Tx)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, errRefused):
-		return fmt.Errorf("pgxguard: %s: the database refused COMMIT and rolled back: %w", t.action(), err)
-	}
-	return &CommitError{Fence: fences[0], Err: err, transaction: t.id, receipt: t.receipt}
+	return op.CommitResult(err, guardsql.Evidence{Receipt: t.receipt, TxID: t.txID})
 }
 
-// cutBy closes the connection when ctx ends, until cut is called, which tells whether it
-// did. Such a connection does not come back to the pool, however late it was cut.
-func (g *Guard) cutBy(ctx context.Context, conn *pgxpool.Conn) (cut func() bool) {
-	socket, done := conn.Conn().PgConn().Conn(), make(chan struct{})
-	stop := context.AfterFunc(ctx, func() {
-		defer close(done)
-		_ = socket.Close()
-	})
-	return sync.OnceValue(func() bool {
-		if stop() {
-			return false
-		}
-		<-done
-		ctx, cancel := g.limited(ctx)
-		defer cancel()
-		_ = conn.Conn().Close(ctx)
-		return true
-	})
-}
-
-var errRefused = errors.New("not committed")
-
-// commit returns nil, an error that wraps errRefused when the transaction is
-// certainly not committed, or any other error when that is not known.
+// commit sends COMMIT. An error means that the outcome is unknown, unless it wraps
+// guardsql.ErrNotCommitted.
 func (g *Guard) commit(ctx context.Context, tx pgx.Tx) error {
-	server := tx.Conn().PgConn()
+	pgConn := tx.Conn().PgConn()
 	switch {
-	case server.IsClosed() || server.IsBusy():
-		return fmt.Errorf("%w: a statement of the function has lost the connection or left its answer unread", errRefused)
-	case server.TxStatus() == 'I':
-		return errors.New("the function ended the transaction by itself")
+	case !isReady(pgConn):
+		return fmt.Errorf("%w: the callback lost the connection or left rows unread",
+			guardsql.ErrNotCommitted)
+	case isIdle(pgConn):
+		return guardsql.ErrEndedByCallback
 	}
-	err := tx.Commit(g.patient(ctx))
+	err := tx.Commit(g.commitContext(ctx))
+	var pgErr *pgconn.PgError
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, pgx.ErrTxClosed):
-		return fmt.Errorf("the function ended the transaction by itself: %w", err)
+		return fmt.Errorf("%w: %w", guardsql.ErrEndedByCallback, err)
 	case guardsql.InDoubt(err):
 		return err
-	case errors.Is(err, pgx.ErrTxCommitRollback), // a statement had failed and fn did not say so
-		guardsql.RefusedCommit(err),
-		refusedBy(server, err):
-		return fmt.Errorf("%w: %w", errRefused, err)
+	case errors.Is(err, pgx.ErrTxCommitRollback), // the callback ignored a failed statement
+		guardsql.IsCommitRejected(err),
+		errors.As(err, &pgErr) && isIdle(pgConn): // the server rolled back and kept the session
+		return fmt.Errorf("%w: %w", guardsql.ErrNotCommitted, err)
 	}
 	return err
-}
-
-// refusedBy tells whether err is the answer of a server with which the connection is
-// in step and that has no transaction open any more.
-func refusedBy(server *pgconn.PgConn, err error) bool {
-	var answer *pgconn.PgError
-	return errors.As(err, &answer) && !server.IsClosed() && !server.IsBusy() && server.TxStatus() == 'I'
 }

@@ -17,9 +17,8 @@ type stateError string
 func (e stateError) Error() string    { return "SQLSTATE " + string(e) }
 func (e stateError) SQLState() string { return string(e) }
 
-// uncertainConn admits a transaction and answers its COMMIT with a SQLSTATE that no
-// server of the tests gives when asked to; poolers and other databases that speak
-// PostgreSQL's protocol do.
+// uncertainConn admits any transaction and fails its COMMIT with a given SQLSTATE, as poolers and
+// PostgreSQL-compatible databases can.
 type uncertainConn struct{ state string }
 
 func (c *uncertainConn) Connect(context.Context) (driver.Conn, error) { return c, nil }
@@ -56,7 +55,7 @@ type uncertainServer struct{ *uncertainConn }
 func (c uncertainServer) Driver() driver.Driver { return c.uncertainConn }
 
 // SQLSTATE 40003 is "statement completion unknown", 08007 "transaction resolution unknown".
-func TestACommitInDoubtIsUnknown(t *testing.T) {
+func TestCommitInDoubtIsUnknown(t *testing.T) {
 	for _, state := range []string{"40003", "08007"} {
 		db := sql.OpenDB(uncertainServer{&uncertainConn{state: state}})
 		g, err := sqlguard.New(db, sqlguard.Postgres)
@@ -65,7 +64,7 @@ func TestACommitInDoubtIsUnknown(t *testing.T) {
 		}
 		err = g.Tx(t.Context(), piton.Fence{Lock: "x", Token: 1, Holder: "h"}, func(context.Context, *sql.Tx) error { return nil })
 		if !errors.Is(err, piton.ErrUnknown) {
-			t.Errorf("COMMIT answered %s; Tx says: %v", state, err)
+			t.Errorf("COMMIT failed with %s: Tx = %v; want ErrUnknown", state, err)
 		}
 	}
 }

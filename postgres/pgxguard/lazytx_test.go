@@ -14,8 +14,8 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// firsts are what a transaction may begin with; each writes 1, or would.
-var firsts = map[string]func(ctx context.Context, tx pgx.Tx) error{
+// firstCalls are the ways to start using a transaction. Each writes 1 to the key "k".
+var firstCalls = map[string]func(ctx context.Context, tx pgx.Tx) error{
 	"Exec": func(ctx context.Context, tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, put, "k", 1)
 		return err
@@ -126,45 +126,44 @@ var firsts = map[string]func(ctx context.Context, tx pgx.Tx) error{
 	},
 }
 
-// Whatever a transaction begins with, it is admitted before: what is refused writes nothing,
-// also when the function minds no error and goes on.
+// Every kind of first call is admitted first, even if the callback ignores errors.
 func TestFirstStatements(t *testing.T) {
 	inEachMode(t, func(t *testing.T, _ string, s, direct *store, _ func(*pgxpool.Config)) {
 		lock, token := "firsts", piton.Token(1)
-		for name, first := range firsts {
+		for name, first := range firstCalls {
 			t.Run(name, func(t *testing.T) {
 				if strings.HasPrefix(t.Name(), "TestFirstStatements/pgbouncer") && name == "Prepare" {
-					return // which is for one connection
+					return // prepared statements do not work through the pooler
 				}
-				ctx, old, young := t.Context(), fence(lock, token, "a"), fence(lock, token+1, "b")
+				ctx, old, newer := t.Context(), fence(lock, token, "a"), fence(lock, token+1, "b")
 				token += 2
 				direct.exec(t, `DELETE FROM numbers`)
 				must(t, s.Seal(ctx, old), s.Tx(ctx, old, first))
 				if v := direct.value(t, "k"); v != 1 {
-					t.Errorf("the number is %d; want 1", v)
+					t.Errorf("the value is %d; want 1", v)
 				}
 				direct.exec(t, `DELETE FROM numbers`)
-				must(t, s.Seal(ctx, young))
+				must(t, s.Seal(ctx, newer))
 				for what, fn := range map[string]func(context.Context, pgx.Tx) error{
 					"returned": first,
 					"ignored":  func(ctx context.Context, tx pgx.Tx) error { _ = first(ctx, tx); _ = first(ctx, tx); return nil },
 					"replaced": func(ctx context.Context, tx pgx.Tx) error { _ = first(ctx, tx); return errors.New("it failed") },
 				} {
 					var stale *piton.StaleError
-					if err := s.Tx(ctx, old, fn); !errors.As(err, &stale) || stale.Mark != young {
-						t.Errorf("the refusal was %s: %v; want a StaleError", what, err)
+					if err := s.Tx(ctx, old, fn); !errors.As(err, &stale) || stale.Mark != newer {
+						t.Errorf("the rejection was %s: %v; want a StaleError", what, err)
 					}
 				}
 				if v := direct.value(t, "k"); v != 0 {
 					t.Errorf("a stale transaction wrote %d", v)
 				}
-				s.idle(t)
+				s.wantIdle(t)
 			})
 		}
 	})
 }
 
-// A mistake in the first statement is that statement's, and ends the transaction as any other.
+// An error in the first statement is returned unchanged and aborts the transaction.
 func TestFirstStatementFails(t *testing.T) {
 	inEachMode(t, func(t *testing.T, _ string, s, direct *store, _ func(*pgxpool.Config)) {
 		f := fence("mistakes", 1, "a")
@@ -179,10 +178,10 @@ func TestFirstStatementFails(t *testing.T) {
 				direct.exec(t, put, "x", 1)
 				code = "22012"
 			}
-			for _, way := range []string{"Exec", "Query", "QueryRow"} {
+			for _, method := range []string{"Exec", "Query", "QueryRow"} {
 				var first, second error
 				err := s.Tx(t.Context(), f, func(ctx context.Context, tx pgx.Tx) error {
-					switch way {
+					switch method {
 					case "Exec":
 						_, first = tx.Exec(ctx, statement, "x")
 					case "QueryRow":
@@ -195,29 +194,29 @@ func TestFirstStatementFails(t *testing.T) {
 					_, second = tx.Exec(ctx, put, "y", 1)
 					return first
 				})
-				var answer, after *pgconn.PgError
-				if !errors.As(first, &answer) || answer.Code != code || strings.Contains(first.Error(), "pgxguard") || !errors.Is(err, first) {
-					t.Errorf("%s of %s: %v, and from Tx: %v; want the server's own error, %s", way, statement, first, err, code)
+				var pgErr, after *pgconn.PgError
+				if !errors.As(first, &pgErr) || pgErr.Code != code || strings.Contains(first.Error(), "pgxguard") || !errors.Is(err, first) {
+					t.Errorf("%s of %s: %v, and from Tx: %v; want the server's own error, %s", method, statement, first, err, code)
 				}
 				if !errors.As(second, &after) || after.Code != "25P02" {
-					t.Errorf("%s of %s: the next statement: %v; want that the transaction is aborted", way, statement, second)
+					t.Errorf("%s of %s: the next statement: %v; want SQLSTATE 25P02", method, statement, second)
 				}
 			}
 		}
 		if v := direct.value(t, "y"); v != 0 {
-			t.Errorf("something was written behind a failed statement: %d", v)
+			t.Errorf("something was written after a failed statement: %d", v)
 		}
-		s.idle(t)
+		s.wantIdle(t)
 	})
 }
 
-// A function that sends nothing is admitted all the same.
+// The fence is checked even if the callback sends nothing.
 func TestNoStatement(t *testing.T) {
-	s := open(t, database(t), one)
+	s := open(t, newDatabase(t), oneConn)
 	ctx, f, nothing := t.Context(), fence("nothing", 1, "a"), func(context.Context, pgx.Tx) error { return nil }
 	if err := s.Tx(ctx, f, nothing); !errors.Is(err, piton.ErrNotSealed) {
 		t.Errorf("before the seal: %v", err)
 	}
 	must(t, s.Seal(ctx, f), s.Tx(ctx, f, nothing))
-	s.idle(t)
+	s.wantIdle(t)
 }

@@ -15,21 +15,21 @@ import (
 
 type poolConfig = pgxpool.Config
 
-func one(c *poolConfig) { c.MaxConns = 1 }
+func oneConn(c *poolConfig) { c.MaxConns = 1 }
 
-// What the package comment says about round trips, counted on the wire.
+// Checks the counts in the package documentation.
 func TestRoundTrips(t *testing.T) {
 	for name, mode := range map[string]pgx.QueryExecMode{
 		"cache_statement": pgx.QueryExecModeCacheStatement, "exec": pgx.QueryExecModeExec, "simple_protocol": pgx.QueryExecModeSimpleProtocol,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, database(t), func(c *pgxpool.Config) {
+			s := open(t, newDatabase(t), func(c *pgxpool.Config) {
 				c.MaxConns, c.ConnConfig.DefaultQueryExecMode = 1, mode
 			})
 			ctx, f := t.Context(), fence("trips", 1, "a")
 			trips := func(what string, want int64, do func() error) {
 				t.Helper()
-				must(t, do()) // statements are prepared at the first time
+				must(t, do()) // prepares the statements
 				before := s.trips.Load()
 				must(t, do())
 				if got := s.trips.Load() - before; got != want {
@@ -48,18 +48,17 @@ func TestRoundTrips(t *testing.T) {
 				plain = s.trips.Load() - before
 			}
 			trips("Tx", plain-1, func() error { return s.Tx(ctx, f, body) })
-			for _, way := range []string{"exec", "batch"} {
-				trips(way, 1, func() error { return ways[way](s, ctx, f, "k", 2) })
+			for _, method := range []string{"exec", "batch"} {
+				trips(method, 1, func() error { return writeMethods[method](s, ctx, f, "k", 2) })
 			}
 			trips("a plain statement", 1, func() error { _, err := s.pool.Exec(ctx, put, "k", 3); return err })
 		})
 	}
 }
 
-// What fences in the schema look at holds within the transaction and ends with it,
-// whoever uses the connection next: 10 000 transactions, every other one admitted,
-// by two on a pool of two.
-func TestAdmissionIsNotCarriedOver(t *testing.T) {
+// The piton.admitted setting must not leak into the next transaction on a connection.
+func TestLongAdmissionDoesNotLeak(t *testing.T) {
+	t.Parallel()
 	const transactions, workers = 10_000, 2
 	inEachMode(t, func(t *testing.T, dsn string, _, direct *store, configure func(*pgxpool.Config)) {
 		s := open(t, dsn, func(c *pgxpool.Config) {
@@ -75,7 +74,7 @@ func TestAdmissionIsNotCarriedOver(t *testing.T) {
 			go func() {
 				var err error
 				for i := 0; i < transactions/len(modes)/workers/2 && err == nil; i++ {
-					err = s.carriedOver(t.Context(), f, table, i%2 == 0)
+					err = s.checkAdmittedSetting(t.Context(), f, table, i%2 == 0)
 				}
 				failed <- err
 			}()
@@ -86,11 +85,11 @@ func TestAdmissionIsNotCarriedOver(t *testing.T) {
 	})
 }
 
-// carriedOver looks at the setting within an admitted transaction and after it.
-func (s *store) carriedOver(ctx context.Context, f piton.Fence, table string, whole bool) (err error) {
+// checkAdmittedSetting reads piton.admitted during an admitted transaction and after it.
+func (s *store) checkAdmittedSetting(ctx context.Context, f piton.Fence, table string, batched bool) (err error) {
 	const query = `SELECT coalesce(current_setting('piton.admitted', true), ''), txid_current()::text`
 	var setting, id string
-	if whole {
+	if batched {
 		b := &pgx.Batch{}
 		b.Queue(query).QueryRow(func(row pgx.Row) error { return row.Scan(&setting, &id) })
 		err = s.Batch(ctx, f, b)
@@ -98,11 +97,11 @@ func (s *store) carriedOver(ctx context.Context, f piton.Fence, table string, wh
 		err = s.Tx(ctx, f, func(ctx context.Context, tx pgx.Tx) error { return tx.QueryRow(ctx, query).Scan(&setting, &id) })
 	}
 	if want := fmt.Sprintf("%s %s:%x=7 ", id, table, f.Lock); err != nil || setting != want {
-		return fmt.Errorf("within, the setting is %q; want %q (sent whole: %v): %w", setting, want, whole, err)
+		return fmt.Errorf("within, the setting is %q; want %q (batched: %v): %w", setting, want, batched, err)
 	}
 	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error { return tx.QueryRow(ctx, query).Scan(&setting, &id) })
 	if err != nil || setting != "" {
-		return fmt.Errorf("in the next transaction the setting is %q (sent whole: %v): %w", setting, whole, err)
+		return fmt.Errorf("in the next transaction the setting is %q (batched: %v): %w", setting, batched, err)
 	}
 	return nil
 }
@@ -110,7 +109,7 @@ func (s *store) carriedOver(ctx context.Context, f piton.Fence, table string, wh
 // The setting accumulates in a transaction under several fences, which are locked in
 // the order of their names.
 func TestTxAll(t *testing.T) {
-	s := open(t, database(t), one)
+	s := open(t, newDatabase(t), oneConn)
 	ctx, a, b := t.Context(), fence("a", 1, "h"), fence("b", 2, "h")
 	must(t, s.Seal(ctx, a), s.Seal(ctx, b))
 	var setting string
@@ -123,12 +122,12 @@ func TestTxAll(t *testing.T) {
 	must(t, s.Seal(ctx, fence("b", 3, "h")))
 	var stale *piton.StaleError
 	if err := s.TxAll(ctx, []piton.Fence{b, a}, func(context.Context, pgx.Tx) error { return nil }); !errors.As(err, &stale) || stale.Fence != b {
-		t.Errorf("got %v; want that b is stale", err)
+		t.Errorf("got %v; want a StaleError for b", err)
 	}
 	for _, fences := range [][]piton.Fence{nil, {a, fence("a", 2, "h")}, {a, fence("", 1, "h")}} {
 		if err := s.TxAll(ctx, fences, nil); err == nil || errors.Is(err, piton.ErrStale) {
-			t.Errorf("%v: %v; want it refused", fences, err)
+			t.Errorf("%v: %v; want it rejected", fences, err)
 		}
 	}
-	s.idle(t)
+	s.wantIdle(t)
 }

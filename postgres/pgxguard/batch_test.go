@@ -15,81 +15,79 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// asleep tells whether a session of the database sleeps.
-func (s *store) asleep(t *testing.T) bool {
+// isSleeping reports whether a session is in pg_sleep.
+func (s *store) isSleeping(t *testing.T) bool {
 	t.Helper()
 	var n int
 	must(t, s.pool.QueryRow(t.Context(), `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`).Scan(&n))
 	return n > 0
 }
 
-// The end of the lease ends a statement at the server, and what was not committed is
-// known not to be.
-func TestTheEndOfTheContext(t *testing.T) {
-	both(t, nil, func(t *testing.T, way string, s, beside *store, f piton.Fence) {
+// Losing the lease cancels the running statement, with a definite outcome.
+func TestCancelDuringStatement(t *testing.T) {
+	eachFailure(t, nil, func(t *testing.T, method string, s, direct *store, f piton.Fence) {
 		ctx, lose := context.WithCancelCause(t.Context())
 		done := make(chan error, 1)
-		go func() { done <- s.written(ctx, way, f, add, "SELECT pg_sleep(60)") }()
-		eventually(t, func() bool { return beside.asleep(t) }, "the statement does not run")
+		go func() { done <- s.execAll(ctx, method, f, add, "SELECT pg_sleep(60)") }()
+		eventually(t, func() bool { return direct.isSleeping(t) }, "the statement does not run")
 		lose(&piton.LostError{Lock: f.Lock, Token: f.Token, Reason: piton.ReasonRenewal})
 		if err := <-done; !errors.Is(err, piton.ErrLost) || errors.Is(err, piton.ErrUnknown) {
-			t.Errorf("got %v; want ErrLost and no doubt", err)
+			t.Errorf("got %v; want ErrLost and not ErrUnknown", err)
 		}
-		eventually(t, func() bool { return !beside.asleep(t) }, "the server goes on")
-		must(t, beside.Seal(t.Context(), fence(f.Lock, 2, "b"))) // waits for nobody
-		if err := s.written(ctx, way, f, add); !errors.Is(err, piton.ErrLost) {
+		eventually(t, func() bool { return !direct.isSleeping(t) }, "the statement keeps running")
+		must(t, direct.Seal(t.Context(), fence(f.Lock, 2, "b"))) // must not block
+		if err := s.execAll(ctx, method, f, add); !errors.Is(err, piton.ErrLost) {
 			t.Errorf("after the end: %v; want ErrLost", err)
 		}
-		beside.exec(t, `UPDATE piton_marks SET token = 1, holder = 'a'`)
+		direct.exec(t, `UPDATE piton_marks SET token = 1, holder = 'a'`)
 	})
 }
 
-// However close to the end of the context, the error says what the database has.
-func TestTheContextEndsAtAnyTime(t *testing.T) {
-	s, beside, f := prepared(t, nil)
-	answers := map[bool]int{}
-	for i := 0; i < 200 || len(answers) < 2; i++ {
+// Whenever the context is canceled, the result agrees with the stored value.
+func TestLongCancelAtAnyTime(t *testing.T) {
+	s, direct, f := setup(t, nil)
+	results := map[bool]int{}
+	for i := 0; i < 200 || len(results) < 2; i++ {
 		const key = "key"
-		beside.exec(t, `DELETE FROM numbers WHERE k = 'key'`)
+		direct.exec(t, `DELETE FROM numbers WHERE k = 'key'`)
 		began := time.Now()
-		must(t, ways["batch"](s, t.Context(), f, "before", 1)) // a connection that was interrupted is replaced, and asks first
+		must(t, writeMethods["batch"](s, t.Context(), f, "before", 1)) // replaces the discarded connection
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Since(began)*time.Duration(i%60*(1+i/200))/40, cancel) // a little later each time
-		err := ways["batch"](s, ctx, f, key, 9)
+		err := writeMethods["batch"](s, ctx, f, key, 9)
 		if errors.Is(err, piton.ErrUnknown) {
-			t.Fatalf("the server answers, and yet: %v", err)
+			t.Fatalf("unknown outcome from a responsive server: %v", err)
 		}
-		answers[err == nil]++
-		beside.wantTruth(t, err, key)
+		results[err == nil]++
+		direct.wantConsistent(t, err, key)
 	}
-	s.idle(t)
+	s.wantIdle(t)
 }
 
-// A function that does not look at its context does not hold up the next holder.
-func TestAFunctionThatGoesOn(t *testing.T) {
-	s, beside, f := prepared(t, nil)
+// A callback that ignores its context does not block the next holder.
+func TestCallbackIgnoresCancellation(t *testing.T) {
+	s, direct, f := setup(t, nil)
 	ctx, lose := context.WithCancelCause(t.Context())
 	lost := errors.New("lost")
 	err := s.Tx(ctx, f, func(ctx context.Context, tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, add)
 		must(t, err)
 		lose(lost)
-		limited, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		limited, cancel := context.WithTimeout(t.Context(), 20*time.Second) // below the idle timeout
 		defer cancel()
-		return beside.Seal(limited, fence(f.Lock, 2, "b"))
+		return direct.Seal(limited, fence(f.Lock, 2, "b"))
 	})
 	if !errors.Is(err, lost) || errors.Is(err, piton.ErrUnknown) {
-		t.Errorf("got %v; want the cause of the context and no doubt", err)
+		t.Errorf("got %v; want the cause of the context and not ErrUnknown", err)
 	}
-	if v := beside.value(t, "a"); v != 0 {
-		t.Errorf("the number is %d; want 0", v)
+	if v := direct.value(t, "a"); v != 0 {
+		t.Errorf("the value is %d; want 0", v)
 	}
-	s.idle(t)
+	s.wantIdle(t)
 }
 
-// What a function of a batch returns comes too late to undo anything, and is told
-// apart from what the server refuses.
-func TestFunctionsOfABatch(t *testing.T) {
+// A result callback cannot cause a rollback, and the error says whether the batch committed.
+func TestBatchCallbacks(t *testing.T) {
 	mine := errors.New("mine")
 	for name, m := range modes {
 		if m.pooler {
@@ -110,9 +108,9 @@ func TestFunctionsOfABatch(t *testing.T) {
 			"swallows, and a statement": {func(pgx.Row) error { return nil }, "", "SELECT 1/0", nil, 0},
 		} {
 			t.Run(name+" "+what, func(t *testing.T) {
-				s, beside, f := prepared(t, func(p *poolConfig) { p.ConnConfig.DefaultQueryExecMode = m.mode })
+				s, direct, f := setup(t, func(p *poolConfig) { p.ConnConfig.DefaultQueryExecMode = m.mode })
 				if c.state != "" {
-					s.exec(t, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused' USING ERRCODE = '`+c.state+`'; END $$`)
+					s.exec(t, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'rejected' USING ERRCODE = '`+c.state+`'; END $$`)
 					s.exec(t, `CREATE CONSTRAINT TRIGGER refuse AFTER UPDATE ON numbers DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()`)
 				}
 				b := &pgx.Batch{}
@@ -127,29 +125,28 @@ func TestFunctionsOfABatch(t *testing.T) {
 				if (err == nil) != (what == "reads") || errors.Is(err, piton.ErrUnknown) || c.is != nil && !errors.Is(err, c.is) {
 					t.Errorf("got %v", err)
 				}
-				if v := beside.value(t, "a"); v != c.number {
-					t.Errorf("the number is %d (%v); want %d", v, err, c.number)
+				if v := direct.value(t, "a"); v != c.number {
+					t.Errorf("the value is %d (%v); want %d", v, err, c.number)
 				}
 				if says := err == nil || strings.Contains(err.Error(), " committed, but"); says != (c.number == 2) {
-					t.Errorf("%v says committed: %v; the number is %d", err, says, c.number)
+					t.Errorf("%v says committed: %v; the value is %d", err, says, c.number)
 				}
 				if called && c.is != nil {
 					t.Error("the next function was called")
 				}
-				s.idle(t)
+				s.wantIdle(t)
 			})
 		}
 	}
 }
 
-// A refusal calls no function of the batch.
-func TestARefusalCallsNoFunction(t *testing.T) {
+func TestRejectedBatchSkipsCallbacks(t *testing.T) {
 	for name, m := range modes {
 		if m.pooler {
 			continue
 		}
-		s, beside, f := prepared(t, func(p *poolConfig) { p.ConnConfig.DefaultQueryExecMode = m.mode })
-		must(t, beside.Seal(t.Context(), fence(f.Lock, 2, "b")))
+		s, direct, f := setup(t, func(p *poolConfig) { p.ConnConfig.DefaultQueryExecMode = m.mode })
+		must(t, direct.Seal(t.Context(), fence(f.Lock, 2, "b")))
 		b := &pgx.Batch{}
 		b.Queue(add + " RETURNING v").QueryRow(func(pgx.Row) error { t.Errorf("%s: called", name); return nil })
 		b.Queue(add + " RETURNING v").Query(func(pgx.Rows) error { t.Errorf("%s: called", name); return nil })
@@ -159,9 +156,9 @@ func TestARefusalCallsNoFunction(t *testing.T) {
 	}
 }
 
-// One database, one table: what sqlguard seals, pgxguard refuses, and the other way.
+// A seal by either guard makes the other reject older fences.
 func TestBothGuardsShareTheirMarks(t *testing.T) {
-	s, _, _ := prepared(t, nil)
+	s, _, _ := setup(t, nil)
 	db := stdlib.OpenDBFromPool(s.pool)
 	defer func() { must(t, db.Close()) }()
 	other, err := sqlguard.New(db, sqlguard.Postgres)
@@ -170,24 +167,23 @@ func TestBothGuardsShareTheirMarks(t *testing.T) {
 		t.Error("they create different tables")
 	}
 	ctx, f, next, last := t.Context(), fence("shared é", 1, "a"), fence("shared é", 2, "b"), fence("shared é", 3, "c")
-	must(t, other.Seal(ctx, f), s.written(ctx, "batch", f, add))
+	must(t, other.Seal(ctx, f), s.execAll(ctx, "batch", f, add))
 	must(t, s.Seal(ctx, next))
 	nothing := func(context.Context, *sql.Tx) error { return nil }
 	if err := other.Tx(ctx, f, nothing); !errors.Is(err, piton.ErrStale) {
 		t.Errorf("sqlguard under a mark of pgxguard: %v", err)
 	}
 	must(t, other.Tx(ctx, next, nothing), other.Seal(ctx, last))
-	for way := range ways {
-		if err := ways[way](s, ctx, next, "k", 1); !errors.Is(err, piton.ErrStale) {
-			t.Errorf("pgxguard's %s under a mark of sqlguard: %v", way, err)
+	for method := range writeMethods {
+		if err := writeMethods[method](s, ctx, next, "k", 1); !errors.Is(err, piton.ErrStale) {
+			t.Errorf("pgxguard's %s under a mark of sqlguard: %v", method, err)
 		}
 	}
 }
 
-// Many writers of one lock, sealed over and over by their successors: a number that
-// each of them reads and raises loses nothing, and no later token is overtaken.
+// While writers keep taking over from each other, exactly the acknowledged increments are stored.
 func TestWritersAndSuccessors(t *testing.T) {
-	s, beside, _ := prepared(t, nil)
+	s, direct, _ := setup(t, nil)
 	ctx, f := t.Context(), fence("successors", 1, "h")
 	must(t, s.Seal(ctx, f))
 	results := make(chan int, 4)
@@ -199,7 +195,7 @@ func TestWritersAndSuccessors(t *testing.T) {
 				if w%2 == 0 {
 					_, err = s.Exec(ctx, mine, add)
 				} else {
-					err = s.written(ctx, "tx", mine, add)
+					err = s.execAll(ctx, "tx", mine, add)
 				}
 				switch {
 				case err == nil:
@@ -224,7 +220,7 @@ func TestWritersAndSuccessors(t *testing.T) {
 	for range cap(results) {
 		written += int64(<-results)
 	}
-	if v := beside.value(t, "a"); v != written {
-		t.Errorf("%d writes were acknowledged, and the number is %d", written, v)
+	if v := direct.value(t, "a"); v != written {
+		t.Errorf("%d writes were acknowledged, and the value is %d", written, v)
 	}
 }
