@@ -9,9 +9,8 @@ import (
 	"github.com/pitonlock/piton/sqllock"
 )
 
-// A dialect that is not the driver's would fail later, with a syntax error that
-// explains nothing.
-func TestDialectOfAnotherDriverIsRefused(t *testing.T) {
+// Without this check, a mismatch would surface later as a confusing syntax error.
+func TestDialectMustMatchDriver(t *testing.T) {
 	for _, b := range sqlBackends {
 		db, err := sql.Open(b.driver, map[sqlguard.Dialect]string{sqlguard.MySQL: "u@tcp(127.0.0.1:1)/db"}[b.dialect])
 		must(t, err)

@@ -13,8 +13,7 @@ import (
 
 var guardedColumns = sqlguard.Columns{Table: "accounts", Key: "id", Holder: "last_fencing_holder"}
 
-// A table that knew no fences gets their columns, by several processes at once, and its
-// old rows are guarded like new ones.
+// Concurrent migrations succeed, and existing rows are fenced afterwards.
 func TestGuardColumnsMigrate(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
@@ -31,15 +30,15 @@ func TestGuardColumnsMigrate(t *testing.T) {
 		all.Wait()
 		r, err := sqlguard.NewRows(b.dialect, guardedColumns)
 		must(t, err)
-		old, young, twin := fence("accounts/1", 1764590000001, "a"), fence("accounts/1", 1764590000002, "b"), fence("accounts/1", 1764590000002, "c")
-		must(t, s.add(ctx, r, old, 1, 10), s.add(ctx, r, old, 1, 0), s.add(ctx, r, young, 1, 5))
+		old, newer, twin := fence("accounts/1", 1764590000001, "a"), fence("accounts/1", 1764590000002, "b"), fence("accounts/1", 1764590000002, "c")
+		must(t, s.add(ctx, r, old, 1, 10), s.add(ctx, r, old, 1, 0), s.add(ctx, r, newer, 1, 5))
 		for _, f := range []piton.Fence{old, twin} {
 			var stale *piton.StaleError
-			if err := s.add(ctx, r, f, 1, 1000); !errors.As(err, &stale) || stale.Mark != young {
-				t.Errorf("%v: %v; want a StaleError with the mark %v", f, err, young)
+			if err := s.add(ctx, r, f, 1, 1000); !errors.As(err, &stale) || stale.Mark != newer {
+				t.Errorf("%v: %v; want a StaleError with the mark %v", f, err, newer)
 			}
 		}
-		if err := s.add(ctx, r, young, 2, 1); !errors.Is(err, sqlguard.ErrNoRow) {
+		if err := s.add(ctx, r, newer, 2, 1); !errors.Is(err, sqlguard.ErrNoRow) {
 			t.Errorf("a missing row: %v; want ErrNoRow", err)
 		}
 		if got := s.balance(t, "accounts"); got != 115 {
@@ -48,8 +47,8 @@ func TestGuardColumnsMigrate(t *testing.T) {
 	})
 }
 
-// What [sqlguard.Columns.DDL] returns does the same; the holder can be added later.
-func TestGuardColumnsByHand(t *testing.T) {
+// The holder column can be added after the token column.
+func TestGuardColumnsDDL(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)`)
 		ddl, err := sqlguard.Columns{Table: "accounts"}.DDL(b.dialect)
@@ -61,15 +60,15 @@ func TestGuardColumnsByHand(t *testing.T) {
 	})
 }
 
-func TestGuardColumnsOfAWrongType(t *testing.T) {
+func TestGuardColumnsWrongType(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, last_fencing_token real)`)
 		err := guardedColumns.Migrate(t.Context(), s.db, b.dialect)
-		if err == nil || !strings.Contains(err.Error(), "the column last_fencing_token of accounts is there with the type") {
+		if err == nil || !strings.Contains(err.Error(), "column last_fencing_token of accounts has type") {
 			t.Errorf("a token column of type real: %v", err)
 		}
 		if _, err := s.db.ExecContext(t.Context(), `SELECT last_fencing_holder FROM accounts`); err == nil {
-			t.Error("the other column was added all the same")
+			t.Error("the other column was added anyway")
 		}
 		if err := (sqlguard.Columns{Table: "nowhere"}).Migrate(t.Context(), s.db, b.dialect); err == nil || !strings.Contains(err.Error(), "nowhere") {
 			t.Errorf("a table that does not exist: %v", err)
@@ -77,12 +76,9 @@ func TestGuardColumnsOfAWrongType(t *testing.T) {
 	})
 }
 
-// A long transaction does not make everyone else wait behind the migration.
-func TestGuardColumnsOfATableInUse(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			t.Skip("readers keep nobody waiting")
-		}
+// The migration gives up instead of making other queries queue behind it.
+func TestGuardColumnsLockTimeout(t *testing.T) {
+	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)`)
 		must(t, s.plainTx(t.Context(), func(tx *sql.Tx) error {
 			var n int
@@ -90,7 +86,7 @@ func TestGuardColumnsOfATableInUse(t *testing.T) {
 				return err
 			}
 			err := guardedColumns.Migrate(t.Context(), s.db, b.dialect)
-			if err == nil || !strings.Contains(err.Error(), "is in use by transactions that take longer than 2 s") {
+			if err == nil || !strings.Contains(err.Error(), "cannot lock table accounts within 2 s") {
 				t.Errorf("beside a transaction that has read the table: %v", err)
 			}
 			return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// wantConflict checks that err is told apart from every other outcome.
+// wantConflict checks that err is the given conflict, and neither a rejection nor unknown.
 func wantConflict(t *testing.T, what string, err error, want sqlguard.Conflict) {
 	t.Helper()
 	if got := sqlguard.ConflictOf(err); got != want || errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed) {
@@ -23,10 +23,7 @@ func wantConflict(t *testing.T, what string, err error, want sqlguard.Conflict) 
 
 // Two transactions of one holder write the same two rows in different order.
 func TestGuardDeadlock(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			return // has one writer
-		}
+	eachInParallel(t, serverGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("deadlock", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "a", 0), s.put(t.Context(), f, "b", 0))
 		var met sync.WaitGroup
@@ -51,7 +48,7 @@ func TestGuardDeadlock(t *testing.T) {
 		if lost == nil {
 			lost, won = won, lost
 		}
-		wantConflict(t, "the one that lost", lost, sqlguard.Deadlock)
+		wantConflict(t, "deadlock victim", lost, sqlguard.Deadlock)
 		must(t, won, add("b", "a", func() {}))
 		if x, y := s.value(t, "a"), s.value(t, "b"); x != 2 || y != 2 {
 			t.Errorf("values %d and %d; want 2 and 2: one that won, and one that was run again", x, y)
@@ -59,13 +56,10 @@ func TestGuardDeadlock(t *testing.T) {
 	})
 }
 
-// MySQL rolls the whole transaction back when it is chosen to lose. A function that
-// says nothing of it has written the second half only.
+// MySQL rolls back a deadlock victim and runs its later statements in a new transaction. If the
+// callback ignores the error, that second half must not commit.
 func TestGuardDeadlockIsSwallowed(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			return // has one writer
-		}
+	eachInParallel(t, serverGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("swallowed", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "a", 0), s.put(t.Context(), f, "b", 0))
 		var met sync.WaitGroup
@@ -91,7 +85,7 @@ func TestGuardDeadlockIsSwallowed(t *testing.T) {
 		failed := errors.Join(<-errs, <-errs)
 		keys := <-swallowed
 		if failed == nil || errors.Is(failed, piton.ErrUnknown) {
-			t.Errorf("the one that lost and did not say so: %v; want an error without doubt", failed)
+			t.Errorf("victim that ignored the deadlock: %v; want a definite error", failed)
 		}
 		if first, last := s.value(t, "first of "+keys), s.value(t, "last of "+keys); first != 0 || last != 0 {
 			t.Errorf("it has written %d and %d; want nothing", first, last)
@@ -100,47 +94,44 @@ func TestGuardDeadlockIsSwallowed(t *testing.T) {
 }
 
 func TestGuardLockTimeout(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
+	eachInParallel(t, guardBackends, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		f := fence("waits", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "k", 1))
-		// Somebody who knows nothing of guards has the row, on SQLite the file.
+		// An unguarded transaction locks the row, or on SQLite the file.
 		other, err := s.db.BeginTx(t.Context(), nil)
 		must(t, err, numbers{other, s.dialect}.Write(t.Context(), "k", 2))
-		shortly := map[sqlguard.Dialect]string{
+		setShortTimeout := map[sqlguard.Dialect]string{
 			sqlguard.Postgres: "SET LOCAL lock_timeout = '50ms'",
 			sqlguard.MySQL:    "SET innodb_lock_wait_timeout = 1",
 			sqlguard.SQLite:   "PRAGMA busy_timeout = 50",
 		}[b.dialect]
 		write := func(ctx context.Context, tx *sql.Tx) error {
-			if _, err := tx.ExecContext(ctx, shortly); err != nil {
+			if _, err := tx.ExecContext(ctx, setShortTimeout); err != nil {
 				return err
 			}
 			return numbers{tx, s.dialect}.Write(ctx, "k", 3)
 		}
 		if b.dialect != sqlguard.SQLite {
-			wantConflict(t, "a transaction of the guard", s.Tx(t.Context(), f, write), sqlguard.LockTimeout)
+			wantConflict(t, "Tx", s.Tx(t.Context(), f, write), sqlguard.LockTimeout)
 		}
 		tx, err := s.db.BeginTx(t.Context(), nil)
 		must(t, err)
-		_, err = tx.ExecContext(t.Context(), shortly)
+		_, err = tx.ExecContext(t.Context(), setShortTimeout)
 		if must(t, err); b.dialect != sqlguard.SQLite {
 			must(t, s.Admit(t.Context(), tx, f))
 			err = write(t.Context(), tx)
 		} else {
 			err = s.Admit(t.Context(), tx, f)
 		}
-		wantConflict(t, "a transaction of the caller's own", err, sqlguard.LockTimeout)
-		_ = tx.Rollback() // which a refused Admit has done
+		wantConflict(t, "Admit", err, sqlguard.LockTimeout)
+		_ = tx.Rollback() // a failed Admit has already rolled back
 		must(t, other.Rollback(), s.put(t.Context(), f, "k", 4))
 	})
 }
 
-// SQLite without a write-ahead log: whoever reads keeps others from committing.
+// Without a write-ahead log, a SQLite reader blocks COMMIT.
 func TestGuardCommitIsBusy(t *testing.T) {
-	for _, b := range sqlBackends {
-		if b.dialect != sqlguard.SQLite {
-			continue
-		}
+	for _, b := range withDialects(sqlBackends, sqlguard.SQLite) {
 		t.Run(b.name, func(t *testing.T) {
 			s := b.open(t, strings.NewReplacer("(WAL)", "(DELETE)", "=WAL", "=DELETE").Replace(b.dsn(t)))
 			must(t, s.Migrate(t.Context()))
@@ -156,8 +147,8 @@ func TestGuardCommitIsBusy(t *testing.T) {
 				return errors.Join(err, numbers{tx, s.dialect}.Write(ctx, "k", 2))
 			})
 			wantConflict(t, "COMMIT beside a reader", err, sqlguard.LockTimeout)
-			if !strings.Contains(err.Error(), "refused COMMIT") {
-				t.Errorf("got %v; want a refused COMMIT", err)
+			if !strings.Contains(err.Error(), "rejected COMMIT") {
+				t.Errorf("got %v; want a rejected COMMIT", err)
 			}
 			must(t, reader.Close())
 			if v := s.value(t, "k"); v != 1 {
@@ -168,8 +159,7 @@ func TestGuardCommitIsBusy(t *testing.T) {
 	}
 }
 
-// Transactions of the caller's own, at the strictest level, whose first statement is
-// Admit: each reads what the other one writes.
+// Admitted transactions at strict isolation levels read data that another one changes.
 func TestGuardSerializationFailure(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		f, next := fence("serial", 1, "a"), fence("serial", 2, "b")
@@ -197,16 +187,17 @@ func TestGuardSerializationFailure(t *testing.T) {
 			}
 			wantConflict(t, "the second to commit", err, sqlguard.Serialization)
 		case sqlguard.MySQL:
-			tx := begin(sql.LevelRepeatableRead)
-			if _, err := tx.ExecContext(t.Context(), "SET innodb_snapshot_isolation = ON"); err != nil {
-				t.Skip(err) // older servers let the last one win
+			if isMySQL {
+				break // only MariaDB has innodb_snapshot_isolation
 			}
-			must(t, s.Admit(t.Context(), tx, f))
+			tx := begin(sql.LevelRepeatableRead)
+			_, err := tx.ExecContext(t.Context(), "SET innodb_snapshot_isolation = ON")
+			must(t, err, s.Admit(t.Context(), tx, f))
 			read(tx, "a")
 			must(t, s.put(t.Context(), f, "a", 2))
 			wantConflict(t, "a write of what has changed", numbers{tx, s.dialect}.Write(t.Context(), "a", 3), sqlguard.Serialization)
 		}
-		// It has read before it was admitted, and the next holder has sealed since.
+		// This transaction reads before Admit, and the next holder seals in between.
 		late := begin(map[sqlguard.Dialect]sql.IsolationLevel{sqlguard.Postgres: sql.LevelRepeatableRead}[b.dialect])
 		read(late, "a")
 		must(t, s.Seal(t.Context(), next))
@@ -220,13 +211,9 @@ func TestGuardSerializationFailure(t *testing.T) {
 	})
 }
 
-// A lock's first seal waits for another one that is then given up. InnoDB lets those who
-// have waited run into each other.
-func TestGuardSealsRunIntoEachOther(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.MySQL {
-			return
-		}
+// In InnoDB, seals that wait for an INSERT of the same key deadlock when it rolls back.
+func TestGuardSealRetriesDeadlock(t *testing.T) {
+	eachOf(t, mysqlGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		for round := range 5 {
 			lock := strings.Repeat("x", round+1)
 			first, err := s.db.BeginTx(t.Context(), nil)
@@ -238,22 +225,19 @@ func TestGuardSealsRunIntoEachOther(t *testing.T) {
 			for i := range seals {
 				go func() { errs <- s.Seal(t.Context(), fence(lock, piton.Token(i+1), "h")) }()
 			}
-			eventually(t, func() (all bool) {
-				must(t, s.db.QueryRow("SELECT COUNT(*) = ? FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO piton_marks%'", seals).Scan(&all))
-				return all
-			}, "the seals do not wait")
+			eventually(t, func() bool { return s.lockWaiters(t) == seals }, "the seals do not wait")
 			must(t, first.Rollback())
 			for range seals {
 				if err := <-errs; err != nil && !errors.Is(err, piton.ErrStale) {
-					t.Errorf("a seal: %v; want that it is recorded, or stale", err)
+					t.Errorf("a seal: %v; want nil or ErrStale", err)
 				}
 			}
 		}
 	})
 }
 
-// Whoever starts meanwhile neither waits for open transactions nor holds them up.
-func TestGuardMigrateBesideWriters(t *testing.T) {
+// Migrate deletes old receipts without waiting for open transactions.
+func TestGuardMigrateDuringTransaction(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		if b.dialect != sqlguard.SQLite {
 			s.exec(t, "INSERT INTO piton_commits VALUES ('!', 1, 1, NOW() - INTERVAL '2' DAY), ('~', 1, 1, NOW() - INTERVAL '2' DAY)")
@@ -266,7 +250,7 @@ func TestGuardMigrateBesideWriters(t *testing.T) {
 		}
 		f := fence("migrate", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "k", 1), s.Tx(t.Context(), f, func(ctx context.Context, tx *sql.Tx) error {
-			limited, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			limited, cancel := context.WithTimeout(t.Context(), 20*time.Second) // below the idle timeout
 			defer cancel()
 			return s.Migrate(limited)
 		}))

@@ -10,10 +10,10 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-// The guarded database itself fails over, to a standby that lacks the last commits.
-// Marks and data go back together. What shows by the marks is refused, and the next
-// acquisition makes it good; what does not, nobody is told of.
-func TestAGuardedDatabaseLosesCommits(t *testing.T) {
+// The guarded database fails over to a standby that lacks the latest commits, so data and
+// high-water marks go back together. This test shows which losses the guard can detect.
+func TestLongGuardedDatabaseLosesCommits(t *testing.T) {
+	t.Parallel()
 	pair, name := servertest.StartPostgresPair(t)
 	s := sqlBackends[0].open(t, pair.DSN(name))
 	s.exec(t, "CREATE TABLE numbers (k text PRIMARY KEY, v bigint NOT NULL)")
@@ -30,13 +30,13 @@ func TestAGuardedDatabaseLosesCommits(t *testing.T) {
 	pair.LoseWrites(t, func() {
 		must(t, s.Seal(t.Context(), present), s.put(t.Context(), present, "taken over", 2), s.put(t.Context(), kept, "kept", 2))
 	})
-	must(t, until(t, 30*time.Second, func() error { // the first answers may be that connections are gone
+	must(t, until(t, 30*time.Second, func() error { // pooled connections are broken
 		_, _, err := s.Mark(t.Context(), old.Lock)
 		return err
 	}))
 
 	// Detected: the mark is older than the present holder's fence.
-	if err := s.put(t.Context(), present, "taken over", 3); !errors.Is(err, piton.ErrNotSealed) || !strings.Contains(err.Error(), "the database has lost its newest commits") {
+	if err := s.put(t.Context(), present, "taken over", 3); !errors.Is(err, piton.ErrNotSealed) || !strings.Contains(err.Error(), "the database lost commits") {
 		t.Errorf("the holder whose seal was lost: %v; want ErrNotSealed with this cause", err)
 	}
 	// Not detected: a write was lost, the mark was not.
@@ -47,7 +47,7 @@ func TestAGuardedDatabaseLosesCommits(t *testing.T) {
 	// Not detected either: the mark is an earlier holder's again.
 	must(t, s.put(t.Context(), old, "taken over", 4))
 
-	// Until the next acquisition, which seals.
+	// The next acquisition restores fencing.
 	next := fence("taken over", 7, "d")
 	must(t, s.Seal(t.Context(), next), s.put(t.Context(), next, "taken over", 5))
 	for _, f := range []piton.Fence{old, present} {

@@ -20,13 +20,12 @@ import (
 
 func init() { helpers["guarded-holder"] = guardedHolder }
 
-// holderLease is the time that the helper's context leaves for its transaction.
-const holderLease = 1500 * time.Millisecond
+// holderLease is the deadline of the helper's transaction. The test must freeze it within this time.
+const holderLease = 6 * time.Second
 
-// guardedHolder is a holder in a process of its own: it seals, says so, and
-// writes when it is told to. In the mode "inside" it stops to ask within its
-// transaction, in the mode "reading" also in the midst of a long answer there,
-// otherwise before it.
+// guardedHolder is a helper process. It seals, prints "ready", and writes after it reads a line.
+// HOLDER_MODE says where it pauses: "before" its transaction, "inside" it, or while "reading" a
+// large result.
 func guardedHolder() error {
 	var backend sqlBackend
 	for _, b := range guardBackends {
@@ -46,26 +45,26 @@ func guardedHolder() error {
 	if err := s.Seal(ctx, f); err != nil {
 		return err
 	}
-	orders := bufio.NewReader(os.Stdin)
-	ask := func() error {
+	stdin := bufio.NewReader(os.Stdin)
+	pause := func() error {
 		fmt.Println("ready")
-		_, err := orders.ReadString('\n')
+		_, err := stdin.ReadString('\n')
 		return err
 	}
 	mode := os.Getenv("HOLDER_MODE")
 	inside := mode != "before"
 	if !inside {
-		if err := ask(); err != nil {
+		if err := pause(); err != nil {
 			return err
 		}
-	} else {
+	} else if s.dialect != sqlguard.SQLite { // no server could enforce the deadline
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, holderLease)
 		defer cancel()
 	}
 	err = s.Tx(ctx, f, func(ctx context.Context, tx *sql.Tx) error {
 		if mode == "reading" {
-			rows, err := tx.QueryContext(ctx, longAnswer[s.dialect])
+			rows, err := tx.QueryContext(ctx, largeResultQuery[s.dialect])
 			if err != nil {
 				return err
 			}
@@ -78,7 +77,7 @@ func guardedHolder() error {
 			}
 		}
 		if inside {
-			if err := ask(); err != nil {
+			if err := pause(); err != nil {
 				return err
 			}
 		}
@@ -96,8 +95,8 @@ func guardedHolder() error {
 	return nil
 }
 
-// longAnswer is more than the buffers between a server and a client take.
-var longAnswer = map[sqlguard.Dialect]string{
+// largeResultQuery returns more data than the socket buffers hold.
+var largeResultQuery = map[sqlguard.Dialect]string{
 	sqlguard.Postgres: `SELECT repeat('x', 1000000) FROM generate_series(1, 100)`,
 	sqlguard.MySQL:    `WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 100) SELECT REPEAT('x', 1000000) FROM n`,
 }
@@ -133,7 +132,7 @@ func startHolder(t *testing.T, b sqlBackend, dsn string, f piton.Fence, mode str
 func (h *holder) line() string {
 	h.tb.Helper()
 	if !h.lines.Scan() {
-		h.tb.Fatalf("the holder ended without a word: %v", h.lines.Err())
+		h.tb.Fatalf("the holder exited without output: %v", h.lines.Err())
 	}
 	return h.lines.Text()
 }
@@ -144,15 +143,14 @@ func (h *holder) freeze() {
 	must(h.tb, process.Pause(h.cmd.Process.Pid))
 }
 
-// thaw leaves the order to go on in the pipe and lets the process run.
+// thaw resumes the process and tells it to write.
 func (h *holder) thaw() {
 	h.tb.Helper()
 	_, err := io.WriteString(h.in, "go\n")
 	must(h.tb, err, process.Resume(h.cmd.Process.Pid))
 }
 
-// A holder stopped before its write wakes up after its
-// successor has written.
+// A holder frozen before its write resumes after its successor has written.
 func TestGuardStaleHolderWrites(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		for round := range 3 {
@@ -175,34 +173,33 @@ func TestGuardStaleHolderWrites(t *testing.T) {
 	})
 }
 
-// A holder that freezes inside of its transaction has the mark locked. The
-// server ends that transaction by itself, and the successor's seal gets through.
-func TestGuardFrozenInsideTransaction(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+// The server times out a frozen holder's transaction, which unblocks the successor's seal.
+func TestLongGuardFrozenInsideTransaction(t *testing.T) {
+	eachInParallel(t, guardBackends, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		a, next := fence("frozen", 1, "a"), fence("frozen", 2, "b")
 		h := startHolder(t, b, dsn, a, "inside")
 		h.freeze()
 		start := time.Now()
 		if b.dialect == sqlguard.SQLite {
-			// There is no server. The seal ends with its context, as an unknown outcome.
+			// There is no server. The seal must end with its context, long before the busy timeout.
+			slow := b.open(t, strings.NewReplacer("(5000)", "(60000)", "=5000", "=60000").Replace(dsn))
 			ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
 			defer cancel()
-			err := s.Seal(ctx, next)
-			if took := time.Since(start); err == nil || errors.Is(err, piton.ErrStale) || took > 3*time.Second {
-				t.Errorf("seal against a frozen writer: %v after %v; want an error that is not stale within its 0.7s", err, took)
+			err := slow.Seal(ctx, next)
+			if took := time.Since(start); err == nil || errors.Is(err, piton.ErrStale) || took > 20*time.Second {
+				t.Errorf("seal against a frozen writer: %v after %v; want a timeout", err, took)
 			}
 		} else {
 			short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 			err := s.Seal(short, next)
 			cancel()
-			if err == nil || errors.Is(err, piton.ErrStale) || time.Since(start) > 1300*time.Millisecond {
+			if err == nil || errors.Is(err, piton.ErrStale) || time.Since(start) > holderLease-time.Second {
 				t.Errorf("seal with 0.3s against a frozen holder: %v after %v; want an error that is not stale, in time", err, time.Since(start))
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			must(t, s.Seal(ctx, next), s.put(ctx, next, "k", 2))
-			// Whole seconds on MariaDB, which also looks only once a second.
-			if took := time.Since(start); took > holderLease+3*time.Second {
+			if took := time.Since(start); took > 2*holderLease {
 				t.Errorf("the successor waited %v for a holder with %v left", took, holderLease)
 			}
 		}
@@ -221,13 +218,9 @@ func TestGuardFrozenInsideTransaction(t *testing.T) {
 	})
 }
 
-// A holder freezes while it reads a long answer: the server is neither idle nor does it
-// run a statement, it waits for room to send.
-func TestGuardFrozenWhileReading(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			return // has no server
-		}
+// The server is blocked sending a result, which neither the idle nor the statement timeout covers.
+func TestLongGuardFrozenWhileReading(t *testing.T) {
+	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		a, next := fence("reading", 1, "a"), fence("reading", 2, "b")
 		h := startHolder(t, b, dsn, a, "reading")
 		h.freeze()
@@ -243,34 +236,23 @@ func TestGuardFrozenWhileReading(t *testing.T) {
 	})
 }
 
-// A seal that was given up does not go on waiting inside of the server.
-func TestGuardSealLeavesNoWaiter(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		query := map[sqlguard.Dialect]string{
-			sqlguard.Postgres: `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`,
-			sqlguard.MySQL:    `SELECT count(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO piton_marks%'`,
-		}[b.dialect]
-		if query == "" {
-			return // SQLite waits in this process
-		}
+// A seal that timed out does not keep waiting in the server.
+func TestLongGuardSealLeavesNoWaiter(t *testing.T) {
+	eachInParallel(t, serverGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		a, next := fence("waiter", 1, "a"), fence("waiter", 2, "b")
 		must(t, s.Seal(t.Context(), a))
-		waiters := func() (n int) {
-			must(t, s.db.QueryRowContext(t.Context(), query).Scan(&n))
-			return n
-		}
 		must(t, s.Tx(t.Context(), a, func(ctx context.Context, tx *sql.Tx) error {
-			_, err := numbers{tx, s.dialect}.Read(ctx, "k") // with which pgxguard begins
+			_, err := numbers{tx, s.dialect}.Read(ctx, "k") // pgxguard begins with the first statement
 			must(t, err)
-			ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
 			done := make(chan error, 1)
 			go func() { done <- s.Seal(ctx, next) }()
-			eventually(t, func() bool { return waiters() == 1 }, "the seal does not wait for the open transaction")
+			eventually(t, func() bool { return s.lockWaiters(t) == 1 }, "the seal does not wait for the open transaction")
 			if err := <-done; err == nil || errors.Is(err, piton.ErrStale) {
 				t.Errorf("seal against an open transaction: %v; want an error that is not stale", err)
 			}
-			eventually(t, func() bool { return waiters() == 0 }, "the server still waits for a seal that was given up")
+			eventually(t, func() bool { return s.lockWaiters(t) == 0 }, "the server still waits for a seal that was canceled")
 			return nil
 		}))
 		must(t, s.Seal(t.Context(), next))

@@ -12,24 +12,18 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// selfCommitting runs test where statements commit by themselves, with the table scratch.
-func selfCommitting(t *testing.T, test func(t *testing.T, s *sqlStore)) {
+// eachMySQLGuard runs test on MySQL or MariaDB, with an extra table named scratch.
+func eachMySQLGuard(t *testing.T, test func(t *testing.T, s *sqlStore)) {
 	t.Helper()
-	for _, b := range sqlBackends {
-		if b.dialect != sqlguard.MySQL {
-			continue
-		}
-		eachOf(t, []sqlBackend{b}, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
-			s.exec(t, "CREATE TABLE scratch (k integer)")
-			test(t, s)
-		})
-	}
+	eachOf(t, mysqlGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
+		s.exec(t, "CREATE TABLE scratch (k integer)")
+		test(t, s)
+	})
 }
 
-// A statement that commits by itself ends the admission. Nothing is written after it, whatever
-// the function makes of the errors: neither by a holder that is stale by then, nor by another.
+// Nothing is written after an implicit commit, even if the callback ignores errors.
 func TestGuardImplicitCommit(t *testing.T) {
-	selfCommitting(t, func(t *testing.T, s *sqlStore) {
+	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		old, newer := fence("a", 1, "h1"), fence("a", 2, "h2")
 		must(t, s.Seal(t.Context(), old))
 		for _, commits := range []string{"TRUNCATE TABLE scratch", "CREATE TABLE made (k integer)", "ALTER TABLE scratch ADD v integer", "LOCK TABLES numbers WRITE", "COMMIT"} {
@@ -43,15 +37,15 @@ func TestGuardImplicitCommit(t *testing.T) {
 					written := n.Write(ctx, "k", 2)
 					_, last := tx.ExecContext(ctx, commits)
 					if written == nil {
-						t.Errorf("%s: a write after it is carried out; want it refused", commits)
+						t.Errorf("%s: a write after it succeeded; want it rejected", commits)
 					}
 					t.Log(commits, first, written, last)
 					return nil
 				})
 			}
 			err := write(func() {})
-			if err == nil || !strings.Contains(err.Error(), "write DELETE for TRUNCATE") || errors.Is(err, piton.ErrUnknown) {
-				t.Errorf("%s: %v; want to be told what to do instead", commits, err)
+			if err == nil || !strings.Contains(err.Error(), "use DELETE instead of TRUNCATE") || errors.Is(err, piton.ErrUnknown) {
+				t.Errorf("%s: %v; want advice", commits, err)
 			}
 			if commits == "TRUNCATE TABLE scratch" {
 				if err := write(func() { must(t, s.Seal(t.Context(), newer)) }); err == nil {
@@ -62,13 +56,13 @@ func TestGuardImplicitCommit(t *testing.T) {
 			if v := s.value(t, "k"); v != 1 {
 				t.Errorf("%s: value %d; want 1, from before it", commits, v)
 			}
-			s.asItWas(t)
+			s.wantSessionRestored(t)
 		}
 	})
 }
 
-// asItWas checks that connections of the pool write as if no guard had used them.
-func (s *sqlStore) asItWas(t *testing.T) {
+// wantSessionRestored checks that a pooled connection is writable and has its original settings.
+func (s *sqlStore) wantSessionRestored(t *testing.T) {
 	t.Helper()
 	s.exec(t, "INSERT INTO numbers VALUES ('plain', 1) ON DUPLICATE KEY UPDATE v = v + 1")
 	var autocommit, readOnly bool
@@ -80,10 +74,9 @@ func (s *sqlStore) asItWas(t *testing.T) {
 	}
 }
 
-// Statements that commit by themselves are allowed where a function says so, and the
-// transaction is admitted again behind them.
+// Outside allows implicit commits and checks the fence again afterwards.
 func TestGuardOutside(t *testing.T) {
-	selfCommitting(t, func(t *testing.T, s *sqlStore) {
+	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		old, newer := fence("outside", 1, "h1"), fence("outside", 2, "h2")
 		must(t, s.Seal(t.Context(), old))
 		truncate := func(ctx context.Context, tx *sql.Tx, between func()) error {
@@ -120,11 +113,11 @@ func TestGuardOutside(t *testing.T) {
 			t.Errorf("value %d, %v; want 4 and the function's error", v, err)
 		}
 		if err := write(6, false, func() { must(t, s.Seal(t.Context(), newer)) }); !errors.Is(err, piton.ErrStale) {
-			t.Errorf("a newer holder within: %v; want a refusal", err)
+			t.Errorf("a newer holder within: %v; want a rejection", err)
 		}
 		old, newer = newer, fence("outside", 3, "h3")
 		if err := write(8, true, func() { must(t, s.Seal(t.Context(), newer)) }); err == nil {
-			t.Error("a refusal that the function did not return: no error")
+			t.Error("a rejection that the function did not return: no error")
 		}
 		if v := s.value(t, "k"); v != 4 {
 			t.Errorf("value %d; want 4, from before the newer holders", v)
@@ -132,19 +125,18 @@ func TestGuardOutside(t *testing.T) {
 		if err := s.Outside(t.Context(), func() error { t.Error("called"); return nil }); err == nil {
 			t.Error("out of any transaction: no error")
 		}
-		s.asItWas(t)
+		s.wantSessionRestored(t)
 	})
 }
 
-// Whoever goes on after Outside has failed, writes nothing, also after a panic and when the
-// context of Outside alone is over.
+// After Outside panics or is canceled, the callback cannot write.
 func TestGuardOutsideFails(t *testing.T) {
-	selfCommitting(t, func(t *testing.T, s *sqlStore) {
+	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		f := fence("outside", 1, "h1")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "k", 1))
 		for name, fail := range map[string]func(cancel func()){
-			"a panic":                func(func()) { panic("mine") },
-			"a context that is over": func(cancel func()) { cancel() },
+			"a panic":          func(func()) { panic("mine") },
+			"canceled context": func(cancel func()) { cancel() },
 		} {
 			var written, truncated error
 			err := s.Tx(t.Context(), f, func(ctx context.Context, tx *sql.Tx) error {
@@ -166,16 +158,14 @@ func TestGuardOutsideFails(t *testing.T) {
 			if v := s.value(t, "k"); v != 1 || written == nil || truncated == nil || err == nil {
 				t.Errorf("%s: value %d, a write %v, TRUNCATE %v, Tx %v; want 1 and errors", name, v, written, truncated, err)
 			}
-			s.asItWas(t)
+			s.wantSessionRestored(t)
 		}
 	})
 }
 
-// What no server refuses: a transaction that begins unseen, after a deadlock that the function
-// keeps to itself, or after it has set autocommit, which commits. Tables with a fence take
-// nothing of a stale holder there either, whatever commits it.
-func TestFenceHoldsWhereAnAdmissionHasEnded(t *testing.T) {
-	selfCommitting(t, func(t *testing.T, s *sqlStore) {
+// The guard cannot reject writes after an ignored deadlock or SET autocommit, but sqlfence can.
+func TestSchemaFenceRejectsWriteAfterLostAdmission(t *testing.T) {
+	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err, fences.Install(t.Context(), sqlfence.Fence{Table: "numbers", Lock: lockOfK(s.dialect), Mode: sqlfence.Enforce}))
 		s.exec(t, "CREATE TABLE met (k integer PRIMARY KEY, v integer)")
@@ -205,6 +195,6 @@ func TestFenceHoldsWhereAnAdmissionHasEnded(t *testing.T) {
 			}
 		}
 		must(t, fences.Uninstall(t.Context(), "numbers"))
-		s.asItWas(t)
+		s.wantSessionRestored(t)
 	})
 }

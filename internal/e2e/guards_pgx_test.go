@@ -17,8 +17,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// pgxBackend is the guard on a pgx pool. Its tests are those of sqlguard, which are
-// written for database/sql: pgxAdapter lets them.
+// pgxBackend runs sqlguard's tests against pgxguard, through pgxAdapter.
 var pgxBackend = sqlBackend{"pgxguard", "pgxpool", sqlguard.Postgres, postgresDSN}
 
 func connectPgx(dsn string) (*sqlStore, error) {
@@ -38,15 +37,14 @@ func connectPgx(dsn string) (*sqlStore, error) {
 	a := &pgxAdapter{guard, pool}
 	db := sql.OpenDB(a)
 	db.SetMaxIdleConns(0) // the pool keeps them
-	beside, err := sqlguard.New(db, sqlguard.Postgres)
+	viaSQL, err := sqlguard.New(db, sqlguard.Postgres)
 	if err != nil {
 		return nil, err
 	}
-	return &sqlStore{Guard: beside, db: db, dialect: sqlguard.Postgres, pgx: a}, nil
+	return &sqlStore{Guard: viaSQL, db: db, dialect: sqlguard.Postgres, pgx: a}, nil
 }
 
-// pgxAdapter is a guard on a pgx pool in terms of database/sql, and a driver.Connector
-// for the connections of that pool.
+// pgxAdapter gives pgxguard the API of sqlguard. It is also a driver.Connector for its pool.
 type pgxAdapter struct {
 	*pgxguard.Guard
 	pool *pgxpool.Pool
@@ -54,13 +52,13 @@ type pgxAdapter struct {
 
 const admitText = "admit under the fence"
 
-// Admit asks the driver, who knows the pgx.Tx.
+// Admit sends a pseudo-statement to pgxConn, which has the underlying pgx.Tx.
 func (a *pgxAdapter) Admit(ctx context.Context, tx *sql.Tx, f piton.Fence) error {
 	_, err := tx.ExecContext(ctx, admitText, f.Lock, int64(f.Token), f.Holder)
 	return err
 }
 
-// Tx hands fn a *sql.Tx whose statements are those of the pgx.Tx.
+// Tx passes fn a *sql.Tx that forwards to the pgx.Tx.
 func (a *pgxAdapter) Tx(ctx context.Context, f piton.Fence, fn func(ctx context.Context, tx *sql.Tx) error) error {
 	return a.Guard.Tx(ctx, f, a.within(fn))
 }
@@ -71,7 +69,7 @@ func (a *pgxAdapter) TxAll(ctx context.Context, fences []piton.Fence, fn func(ct
 
 func (a *pgxAdapter) within(fn func(ctx context.Context, tx *sql.Tx) error) func(context.Context, pgx.Tx) error {
 	return func(ctx context.Context, tx pgx.Tx) (err error) {
-		db := sql.OpenDB(&pgxConn{a: a, tx: tx, given: true})
+		db := sql.OpenDB(&pgxConn{a: a, tx: tx, borrowed: true})
 		defer func() { err = errors.Join(err, db.Close()) }()
 		within, err := db.BeginTx(context.WithoutCancel(ctx), nil)
 		if err != nil {
@@ -96,12 +94,12 @@ type pgxAdapterDriver struct{}
 
 func (pgxAdapterDriver) Open(string) (driver.Conn, error) { return nil, errors.ErrUnsupported }
 
-// pgxConn is a connection of the pool, or a transaction that somebody else ends.
+// pgxConn wraps a pooled connection or, if borrowed is set, a transaction that the guard ends.
 type pgxConn struct {
-	a     *pgxAdapter
-	conn  *pgxpool.Conn
-	tx    pgx.Tx // nil outside of transactions
-	given bool
+	a        *pgxAdapter
+	conn     *pgxpool.Conn
+	tx       pgx.Tx // nil outside of transactions
+	borrowed bool
 }
 
 func (c *pgxConn) Connect(context.Context) (driver.Conn, error) { return c, nil }
@@ -119,7 +117,7 @@ func (c *pgxConn) Close() error {
 }
 
 func (c *pgxConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	if c.given {
+	if c.borrowed {
 		return c, nil
 	}
 	level := map[sql.IsolationLevel]pgx.TxIsoLevel{
@@ -135,7 +133,7 @@ func (c *pgxConn) Commit() error { return c.end(pgx.Tx.Commit) }
 func (c *pgxConn) Rollback() error { return c.end(pgx.Tx.Rollback) }
 
 func (c *pgxConn) end(how func(pgx.Tx, context.Context) error) error {
-	if c.given {
+	if c.borrowed {
 		return nil
 	}
 	tx := c.tx
@@ -143,8 +141,8 @@ func (c *pgxConn) end(how func(pgx.Tx, context.Context) error) error {
 	return how(tx, context.Background())
 }
 
-// on is where a statement is carried out.
-func (c *pgxConn) on() interface {
+// target returns the current transaction, or else the connection.
+func (c *pgxConn) target() interface {
 	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 } {
@@ -155,28 +153,28 @@ func (c *pgxConn) on() interface {
 }
 
 func (c *pgxConn) ExecContext(ctx context.Context, query string, named []driver.NamedValue) (driver.Result, error) {
-	args := plain(named)
+	args := argValues(named)
 	if query == admitText {
 		f := piton.Fence{Lock: args[0].(string), Token: piton.Token(args[1].(int64)), Holder: args[2].(string)}
 		return driver.RowsAffected(0), c.a.Guard.Admit(ctx, c.tx, f)
 	}
-	tag, err := c.on().Exec(ctx, query, args...)
+	tag, err := c.target().Exec(ctx, query, args...)
 	return driver.RowsAffected(tag.RowsAffected()), err
 }
 
 func (c *pgxConn) QueryContext(ctx context.Context, query string, named []driver.NamedValue) (driver.Rows, error) {
-	rows, err := c.on().Query(ctx, query, plain(named)...)
+	rows, err := c.target().Query(ctx, query, argValues(named)...)
 	if err != nil {
 		return nil, err
 	}
 	r := &pgxRows{Rows: rows, first: rows.Next()}
 	if err := rows.Err(); !r.first && err != nil {
-		return nil, err // as pgx's own driver tells it at once
+		return nil, err // pgx's stdlib driver also reports it here
 	}
 	return r, nil
 }
 
-func plain(named []driver.NamedValue) (args []any) {
+func argValues(named []driver.NamedValue) (args []any) {
 	for _, v := range named {
 		args = append(args, v.Value)
 	}
@@ -185,7 +183,7 @@ func plain(named []driver.NamedValue) (args []any) {
 
 type pgxRows struct {
 	pgx.Rows
-	first bool // has been read and not been asked for yet
+	first bool // the first row was prefetched and not yet returned
 }
 
 func (r *pgxRows) Columns() (names []string) {

@@ -11,23 +11,12 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// schemaUser connects as a user who has a schema of the same name, which is where his
-// search_path begins.
+// schemaUser connects as a new user whose search_path starts with a schema of the same name.
 func schemaUser(t *testing.T, b sqlBackend, dsn string, s *sqlStore, name string) *sqlStore {
 	t.Helper()
 	s.exec(t, "DO $$ BEGIN CREATE ROLE "+name+" LOGIN; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$")
 	s.exec(t, "CREATE SCHEMA "+name+" AUTHORIZATION "+name)
 	return b.open(t, withUser(t, dsn, name))
-}
-
-// onPostgres is each on PostgreSQL, where the marks are found by search_path.
-func onPostgres(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore)) {
-	t.Helper()
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
-		if b.dialect == sqlguard.Postgres {
-			test(t, b, dsn, s)
-		}
-	})
 }
 
 func wantLine(t *testing.T, what string, err error, parts ...string) {
@@ -43,14 +32,14 @@ func wantLine(t *testing.T, what string, err error, parts ...string) {
 	}
 }
 
-func (s *sqlStore) tablesOfMarks(t *testing.T) (n int) {
+func (s *sqlStore) countMarkTables(t *testing.T) (n int) {
 	t.Helper()
 	must(t, s.db.QueryRow("SELECT count(*) FROM pg_class WHERE relname = 'piton_marks'").Scan(&n))
 	return n
 }
 
-// Users whose search_paths differ get no marks of their own, whoever comes first.
-func TestOneTableOfMarksInADatabase(t *testing.T) {
+// Users with different search paths share one piton_marks, whichever of them migrates first.
+func TestGuardMigrateAcrossSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		ctx := t.Context()
 		batch := schemaUser(t, b, dsn, s, "piton_batch")
@@ -61,7 +50,7 @@ func TestOneTableOfMarksInADatabase(t *testing.T) {
 		old, newer := fence("n:k", 1, "old"), fence("n:k", 2, "new")
 		must(t, batch.Seal(ctx, old), s.Seal(ctx, newer))
 		if err := batch.put(ctx, old, "k", 1); !errors.Is(err, piton.ErrStale) {
-			t.Errorf("a write under the old fence: %v; want it refused as stale", err)
+			t.Errorf("a write under the old fence: %v; want it rejected as stale", err)
 		}
 
 		s.exec(t, "DROP TABLE piton_marks, piton_commits")
@@ -71,35 +60,34 @@ func TestOneTableOfMarksInADatabase(t *testing.T) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		wantLine(t, "a fence there", fences.Install(ctx, sqlfence.Fence{Table: "numbers", Lock: "'n:' || k", Mode: sqlfence.Enforce}), moved)
-		if n := s.tablesOfMarks(t); n != 1 {
-			t.Errorf("%d tables of marks; want 1", n)
+		if n := s.countMarkTables(t); n != 1 {
+			t.Errorf("%d piton_marks tables; want 1", n)
 		}
 		s.exec(t, moved)
 		must(t, s.Migrate(ctx), batch.Migrate(ctx))
 	})
 }
 
-// Both begin in the same moment, in a database without marks.
-func TestOneTableOfMarksForTwoAtOnce(t *testing.T) {
+func TestGuardConcurrentMigrateAcrossSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		batch := schemaUser(t, b, dsn, s, "piton_batch")
 		for range 10 {
 			s.exec(t, "DROP TABLE IF EXISTS public.piton_marks, piton_batch.piton_marks")
 			var both sync.WaitGroup
 			for _, one := range []*sqlStore{s, batch} {
-				both.Go(func() { _ = one.Migrate(t.Context()) }) // who is late may be refused
+				both.Go(func() { _ = one.Migrate(t.Context()) }) // the slower one may fail
 			}
 			both.Wait()
-			if n := s.tablesOfMarks(t); n != 1 {
-				t.Fatalf("%d tables of marks; want 1", n)
+			if n := s.countMarkTables(t); n != 1 {
+				t.Fatalf("%d piton_marks tables; want 1", n)
 			}
 		}
 	})
 }
 
-// Tenants that share no data have marks of their own on purpose. A search_path that
-// reaches those of others, too, is refused, and so is a write to a fence of others, which says why.
-func TestMarksOfTenants(t *testing.T) {
+// A tenant may have its own piton_marks, but then must not have another on its search_path or
+// write to a table that is fenced with another.
+func TestGuardTenantSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		ctx := t.Context()
 		tenant := schemaUser(t, b, dsn, s, "piton_tenant")

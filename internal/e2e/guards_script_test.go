@@ -56,7 +56,7 @@ func TestAdmitScript(t *testing.T) {
 			}
 		}
 		if v := s.value(t, "k"); v != 0 {
-			t.Fatalf("a refused script wrote %d", v)
+			t.Fatalf("a rejected script wrote %d", v)
 		}
 
 		// The newer seal waits for what the script has admitted.
@@ -74,20 +74,16 @@ func TestAdmitScript(t *testing.T) {
 	})
 }
 
-// A script does not pass a seal that waits, and is refused after it.
+// A script queues behind a waiting seal and is then rejected.
 func TestAdmitScriptWaitsBehindASeal(t *testing.T) {
 	eachOf(t, sqlBackends[:1], func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
-		waiters := func() (n int) {
-			must(t, s.db.QueryRowContext(t.Context(), `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`).Scan(&n))
-			return n
-		}
 		old := fence("queue", 1, "a")
 		must(t, s.Seal(t.Context(), old))
 		before, err := s.runScript(t.Context(), t, old, 1)
 		must(t, err)
 		sealed, wrote := make(chan error, 1), make(chan error, 1)
 		go func() { sealed <- s.Seal(t.Context(), fence("queue", 2, "b")) }()
-		eventually(t, func() bool { return waiters() == 1 }, "the seal does not wait for the open transaction")
+		eventually(t, func() bool { return s.lockWaiters(t) == 1 }, "the seal does not wait for the open transaction")
 		go func() {
 			tx, err := s.runScript(t.Context(), t, old, 2)
 			if err == nil {
@@ -95,10 +91,10 @@ func TestAdmitScriptWaitsBehindASeal(t *testing.T) {
 			}
 			wrote <- err
 		}()
-		eventually(t, func() bool { return waiters() == 2 || len(wrote) > 0 }, "the second script does neither wait nor end")
+		eventually(t, func() bool { return s.lockWaiters(t) == 2 || len(wrote) > 0 }, "the second script neither blocks nor returns")
 		must(t, before.Commit(), <-sealed)
 		if err := <-wrote; err == nil || !strings.Contains(err.Error(), "stale") {
-			t.Errorf("the script that came after the seal: %v; want it refused as stale", err)
+			t.Errorf("the script that came after the seal: %v; want it rejected as stale", err)
 		}
 	})
 }

@@ -10,9 +10,7 @@ import (
 
 func postgresDSN(tb testing.TB) string { return servertest.SharedPostgres(tb).NewDatabase(tb).DSN() }
 
-// behindPooler are the drivers of PostgreSQL behind a pooler that hands each transaction
-// to another connection. They are told not to prepare a statement in one and use it in the
-// next.
+// behindPooler returns the PostgreSQL drivers, configured for PgBouncer in transaction mode.
 func behindPooler(tb testing.TB) []sqlBackend {
 	tb.Helper()
 	pooler := servertest.StartPgBouncer(tb, servertest.SharedPostgres(tb))

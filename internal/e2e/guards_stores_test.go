@@ -18,7 +18,7 @@ import (
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/guardtest"
-	"github.com/pitonlock/piton/postgres/pgxguard"
+	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/sqlguard"
 )
 
@@ -41,11 +41,25 @@ var sqlBackends = []sqlBackend{
 	}},
 }
 
-// isMySQL says that a MySQL stands in the place of MariaDB.
+// isMySQL reports whether the tests run on MySQL instead of MariaDB.
 var isMySQL = os.Getenv("PITON_MYSQLD") != ""
 
-// guardBackends are those that are guarded: with a pgx pool besides.
+// guardBackends is sqlBackends plus pgxguard.
 var guardBackends = append(slices.Clone(sqlBackends), pgxBackend)
+
+// serverGuards excludes SQLite, which has one writer and no network.
+var serverGuards = withDialects(guardBackends, sqlguard.Postgres, sqlguard.MySQL)
+
+var (
+	postgresGuards = withDialects(guardBackends, sqlguard.Postgres)
+	mysqlGuards    = withDialects(guardBackends, sqlguard.MySQL)
+)
+
+func withDialects(backends []sqlBackend, dialects ...sqlguard.Dialect) []sqlBackend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b sqlBackend) bool {
+		return !slices.Contains(dialects, b.dialect)
+	})
+}
 
 func sqliteDSN(tb testing.TB) string {
 	return "file:" + filepath.Join(tb.TempDir(), "guarded.db") + "?_pragma=journal_mode(WAL)&_pragma=busy_timeout(5000)&_pragma=synchronous(off)"
@@ -60,20 +74,38 @@ func each(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string, s *sql
 func eachOf(t *testing.T, backends []sqlBackend, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore)) {
 	t.Helper()
 	for _, b := range backends {
+		t.Run(b.name, func(t *testing.T) { b.runMigrated(t, test) })
+	}
+}
+
+// onPostgres is each for the PostgreSQL backends.
+func onPostgres(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore)) {
+	t.Helper()
+	eachOf(t, postgresGuards, test)
+}
+
+// eachInParallel is eachOf for tests that spend most of their time waiting.
+func eachInParallel(t *testing.T, backends []sqlBackend, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore)) {
+	t.Helper()
+	t.Parallel()
+	for _, b := range backends {
 		t.Run(b.name, func(t *testing.T) {
-			dsn := b.dsn(t)
-			s := b.open(t, dsn)
-			if err := s.Migrate(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			s.exec(t, map[sqlguard.Dialect]string{
-				sqlguard.Postgres: `CREATE TABLE numbers (k text PRIMARY KEY, v bigint NOT NULL)`,
-				sqlguard.MySQL:    `CREATE TABLE numbers (k varchar(600) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, v bigint NOT NULL)`,
-				sqlguard.SQLite:   `CREATE TABLE numbers (k text PRIMARY KEY, v integer NOT NULL)`,
-			}[b.dialect])
-			test(t, b, dsn, s)
+			t.Parallel()
+			b.runMigrated(t, test)
 		})
 	}
+}
+
+func (b sqlBackend) runMigrated(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore)) {
+	dsn := b.dsn(t)
+	s := b.open(t, dsn)
+	must(t, s.Migrate(t.Context()))
+	s.exec(t, map[sqlguard.Dialect]string{
+		sqlguard.Postgres: `CREATE TABLE numbers (k text PRIMARY KEY, v bigint NOT NULL)`,
+		sqlguard.MySQL:    `CREATE TABLE numbers (k varchar(600) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY, v bigint NOT NULL)`,
+		sqlguard.SQLite:   `CREATE TABLE numbers (k text PRIMARY KEY, v integer NOT NULL)`,
+	}[b.dialect])
+	test(t, b, dsn, s)
 }
 
 func (b sqlBackend) open(tb testing.TB, dsn string) *sqlStore {
@@ -117,13 +149,12 @@ func (b sqlBackend) harness(dsn string, s *sqlStore) guardtest.Harness {
 	}
 }
 
-// sqlStore is a guard with the table numbers(k, v). Its transactions are the
-// caller's own ones, opened by database/sql and admitted.
+// sqlStore is a guard with a table numbers(k, v). It implements guardtest.Store with Admit.
 type sqlStore struct {
 	*sqlguard.Guard
 	db      *sql.DB
 	dialect sqlguard.Dialect
-	pgx     *pgxAdapter // the guard instead, and its pool
+	pgx     *pgxAdapter // if set, used in place of Guard
 }
 
 // sqlGuard is what sqlguard and pgxguard have in common.
@@ -187,13 +218,14 @@ func (s *sqlStore) inUse() int {
 	return s.db.Stats().InUse
 }
 
-func (s *sqlStore) commitWithin(d time.Duration) { s.CommitTimeout = d }
-
-// unanswered tells whether err is a CommitError with the driver's error.
-func unanswered(err error) bool {
-	var bySQL *sqlguard.CommitError
-	var byPgx *pgxguard.CommitError
-	return errors.As(err, &bySQL) && bySQL.Err != nil || errors.As(err, &byPgx) && byPgx.Err != nil
+// lockWaiters counts blocked sessions on PostgreSQL, and running seals on MySQL.
+func (s *sqlStore) lockWaiters(tb testing.TB) (n int) {
+	tb.Helper()
+	must(tb, s.db.QueryRowContext(tb.Context(), map[sqlguard.Dialect]string{
+		sqlguard.Postgres: `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`,
+		sqlguard.MySQL:    `SELECT count(*) FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO piton_marks%'`,
+	}[s.dialect]).Scan(&n))
+	return n
 }
 
 func (s *sqlStore) exec(tb testing.TB, query string, args ...any) {
@@ -272,6 +304,11 @@ func (s *sqlStore) value(tb testing.TB, key string) int64 {
 		tb.Fatal(err)
 	}
 	return v
+}
+
+func eventually(tb testing.TB, ok func() bool, otherwise string) {
+	tb.Helper()
+	servertest.Eventually(tb, 30*time.Second, ok, otherwise)
 }
 
 func must(tb testing.TB, errs ...error) {

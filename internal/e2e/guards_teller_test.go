@@ -26,27 +26,26 @@ const (
 
 func branchLock(branch int) string { return fmt.Sprint("branch ", branch) }
 
-// tellerReport is what a teller says when it has taken a branch and read its balances, and
-// at its end. The counts are of all its transfers.
+// tellerReport is sent after a teller has read a branch's balances, and when it exits. The counts
+// are cumulative.
 type tellerReport struct {
 	Branch    int
 	Token     piton.Token
 	Committed int
-	Refused   int // as stale, each of which ends the work on a branch
-	Unknown   int // whose COMMIT was not answered, likewise
+	Rejected  int // as stale
+	Unknown   int
 	Ended     bool
 }
 
 func init() { helpers["teller"] = tellerProcess }
 
-// teller moves money between the accounts of a branch under the branch's lock. It reads
-// their balances once, computes new ones by itself, and writes these: what it writes is
-// wrong as soon as anybody else has written. It takes no notice of the end of its lease,
-// so that nothing but the storage can stop it.
+// teller moves money between the accounts of a branch under the branch's lock. It computes new
+// balances from one initial read, so any concurrent write corrupts them. It ignores the loss of
+// its lease, so only the storage can stop it.
 type teller struct {
 	store   *sqlStore
 	write   func(ctx context.Context, f piton.Fence, fn func(ctx context.Context, tx *sql.Tx) error) error
-	leave   <-chan struct{} // to write, given once for each lease
+	permit  <-chan struct{} // permission to write, once per lease
 	stopped <-chan struct{}
 	reports *json.Encoder
 	report  tellerReport
@@ -66,8 +65,8 @@ func tellerProcess() error {
 	if err != nil {
 		return err
 	}
-	ctx, leave := orders()
-	w := &teller{store: s, write: s.Tx, leave: leave, stopped: ctx.Done(), reports: json.NewEncoder(os.Stdout)}
+	ctx, permit := readPermits()
+	w := &teller{store: s, write: s.Tx, permit: permit, stopped: ctx.Done(), reports: json.NewEncoder(os.Stdout)}
 	options := []piton.Option{piton.WithTTL(tellerTTL), piton.WithGuards(s)}
 	if os.Getenv("TELLER_GUARDED") != "true" {
 		w.write, options = s.withoutGuard, options[:1]
@@ -78,27 +77,26 @@ func tellerProcess() error {
 	}
 	for ctx.Err() == nil {
 		w.report.Branch = rand.N(branches)
-		_ = l.Do(ctx, branchLock(w.report.Branch), w.work) // losses are what this is about
+		_ = l.Do(ctx, branchLock(w.report.Branch), w.work) // lost leases are expected
 	}
 	w.report.Ended = true
 	return w.reports.Encode(w.report)
 }
 
-// orders turns the lines of stdin into leaves to write. ctx ends with it: by the test, or
-// because that is gone.
-func orders() (ctx context.Context, leave <-chan struct{}) {
+// readPermits sends one permit per line of stdin, and cancels ctx at EOF.
+func readPermits() (ctx context.Context, permit <-chan struct{}) {
 	ctx, stop := context.WithCancel(context.Background())
-	leaves := make(chan struct{})
+	permits := make(chan struct{})
 	go func() {
 		defer stop()
 		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-			leaves <- struct{}{}
+			permits <- struct{}{}
 		}
 	}()
-	return ctx, leaves
+	return ctx, permits
 }
 
-// withoutGuard is what most programs have instead of Tx.
+// withoutGuard is Tx without the fence check.
 func (s *sqlStore) withoutGuard(ctx context.Context, _ piton.Fence, fn func(ctx context.Context, tx *sql.Tx) error) error {
 	tx, err := s.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
@@ -114,7 +112,7 @@ func (s *sqlStore) withoutGuard(ctx context.Context, _ piton.Fence, fn func(ctx 
 	return nil
 }
 
-// work asks for leave between reading and writing.
+// work waits for a permit between reading and writing.
 func (w *teller) work(_ context.Context, lease *piton.Lease) error {
 	balances, err := w.read()
 	if err != nil {
@@ -125,7 +123,7 @@ func (w *teller) work(_ context.Context, lease *piton.Lease) error {
 		return err
 	}
 	select {
-	case <-w.leave:
+	case <-w.permit:
 	case <-w.stopped:
 		return nil
 	}
@@ -142,7 +140,7 @@ func (w *teller) work(_ context.Context, lease *piton.Lease) error {
 			balances[to] += amount
 			w.report.Committed++
 		case errors.Is(err, piton.ErrStale):
-			w.report.Refused++
+			w.report.Rejected++
 			return err
 		case errors.Is(err, piton.ErrUnknown):
 			w.report.Unknown++
@@ -169,9 +167,8 @@ func (w *teller) read() (balances [accounts]int64, err error) {
 	return balances, rows.Err()
 }
 
-// transfer writes two balances and a line of the journal. The number of a line comes from
-// the branch's row, which stays locked until COMMIT: so the lines are in the order in
-// which their transactions have committed, with a guard and without.
+// transfer writes two balances and a journal entry. The entry's number comes from the branch's
+// row, which stays locked until COMMIT, so the journal is in commit order even without a guard.
 func (w *teller) transfer(f piton.Fence, from, to int, left, right, amount int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), tellerTTL)
 	defer cancel()

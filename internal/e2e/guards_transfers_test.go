@@ -18,12 +18,12 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-var transfers = flag.Int("transfers", 500, "how many transfers TestTransfers has committed on each database")
+var transfers = flag.Int("transfers", 500, "transfers per database in TestLongTransfers")
 
-// Eight processes move money, and four of them are frozen again and again, each until
-// another has written in its place. With a guard the books stay right, whoever
-// wakes up. Without one they are ruined soon. The full size is -transfers 200000.
-func TestTransfers(t *testing.T) {
+// Eight processes move money. Four of them are repeatedly frozen until another has taken over and
+// written. The books must balance with a guard and break without one. For a full-size run, use
+// -transfers 200000.
+func TestLongTransfers(t *testing.T) {
 	for _, b := range sqlBackends {
 		if b.name != "postgres-pgx" && b.name != "mariadb-found-rows" {
 			continue
@@ -42,38 +42,38 @@ func TestTransfers(t *testing.T) {
 
 // bank is a database with accounts, and the processes that work on it.
 type bank struct {
-	t       *testing.T
-	store   *sqlStore
-	guarded bool
-	tellers []*tellerHandle
-	events  chan tellerEvent
-	moments chan *tellerHandle // which is to be frozen now
+	t         *testing.T
+	store     *sqlStore
+	guarded   bool
+	tellers   []*tellerHandle
+	events    chan tellerEvent
+	freezeDue chan *tellerHandle // tellers that are due to be frozen
 
-	between, anytime int // how often one was frozen between reading and writing, and at any time
+	between, anytime int // counts of freezes between read and write, and at a random moment
 }
 
 type tellerHandle struct {
-	cmd    *exec.Cmd
-	orders io.WriteCloser
-	said   tellerReport // last
-	asks   bool         // for leave to write
-	victim bool         // may be frozen
-	chosen bool         // to be frozen, until it runs on
-	frozen bool
-	next   *tellerHandle // who has taken its branch since then
+	cmd     *exec.Cmd
+	stdin   io.WriteCloser
+	report  tellerReport // the latest
+	waiting bool         // for a permit
+	victim  bool         // may be frozen
+	chosen  bool         // frozen or about to be
+	frozen  bool
+	next    *tellerHandle // the teller that took over its branch
 }
 
 type tellerEvent struct {
-	from *tellerHandle
-	said tellerReport
-	err  error
+	from   *tellerHandle
+	report tellerReport
+	err    error
 }
 
 func openBank(t *testing.T, b sqlBackend, guarded bool) *bank {
 	t.Helper()
 	const tellers = 8
 	dsn := b.dsn(t)
-	r := &bank{t: t, store: b.open(t, dsn), guarded: guarded, events: make(chan tellerEvent), moments: make(chan *tellerHandle, tellers)}
+	r := &bank{t: t, store: b.open(t, dsn), guarded: guarded, events: make(chan tellerEvent), freezeDue: make(chan *tellerHandle, tellers)}
 	must(t, r.store.Migrate(t.Context()))
 	r.store.exec(t, "CREATE TABLE branches (branch integer PRIMARY KEY, transfers bigint NOT NULL)")
 	r.store.exec(t, "CREATE TABLE accounts (branch integer, number integer, balance bigint NOT NULL, PRIMARY KEY (branch, number))")
@@ -96,15 +96,14 @@ func openBank(t *testing.T, b sqlBackend, guarded bool) *bank {
 }
 
 func (r *bank) start(cmd *exec.Cmd) {
-	// In a group of its own a frozen process is ended by the system when the test is gone,
-	// and not before.
+	// If the test dies, the kernel sends SIGHUP to a stopped process in an orphaned group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Stderr = os.Stderr
-	orders, err := cmd.StdinPipe()
+	stdin, err := cmd.StdinPipe()
 	must(r.t, err)
 	out, err := cmd.StdoutPipe()
 	must(r.t, err, cmd.Start())
-	w := &tellerHandle{cmd: cmd, orders: orders, victim: len(r.tellers)%2 == 0}
+	w := &tellerHandle{cmd: cmd, stdin: stdin, victim: len(r.tellers)%2 == 0}
 	r.tellers = append(r.tellers, w)
 	done := make(chan struct{})
 	r.t.Cleanup(func() {
@@ -117,13 +116,13 @@ func (r *bank) start(cmd *exec.Cmd) {
 		defer close(done)
 		for reports := json.NewDecoder(out); ; {
 			e := tellerEvent{from: w}
-			e.err = reports.Decode(&e.said)
+			e.err = reports.Decode(&e.report)
 			select {
 			case r.events <- e:
 			case <-ctx.Done():
 				return
 			}
-			if e.err != nil || e.said.Ended {
+			if e.err != nil || e.report.Ended {
 				return
 			}
 		}
@@ -141,10 +140,10 @@ func (r *bank) run(n int) damage {
 		select {
 		case e := <-r.events:
 			must(r.t, e.err)
-			e.from.said = e.said
+			e.from.report = e.report
 			more = r.total().Committed < n || r.between+r.anytime < freezes
-			r.hear(e.from, more)
-		case w := <-r.moments:
+			r.onReport(e.from, more)
+		case w := <-r.freezeDue:
 			r.freeze(w)
 		}
 		if money := r.money(); r.guarded && money != 0 {
@@ -152,40 +151,40 @@ func (r *bank) run(n int) damage {
 		}
 	}
 	for _, w := range r.tellers {
-		must(r.t, w.orders.Close())
+		must(r.t, w.stdin.Close())
 	}
 	for ended := 0; ended < len(r.tellers); {
 		e := <-r.events
 		must(r.t, e.err)
-		e.from.said = e.said
-		if e.said.Ended {
+		e.from.report = e.report
+		if e.report.Ended {
 			ended++
 		}
 	}
 	return r.audit(time.Since(began))
 }
 
-// hear is called when a teller has read the balances of a branch and wants to write.
-func (r *bank) hear(w *tellerHandle, more bool) {
+// onReport decides whether to freeze a teller that has read its balances and wants to write.
+func (r *bank) onReport(w *tellerHandle, more bool) {
 	r.t.Helper()
-	w.asks, w.next = true, nil
-	alone := true // of those who are frozen, so that whoever comes next does write
+	w.waiting, w.next = true, nil
+	alone := true // freeze one teller per branch at a time, so that its successor gets to write
 	for _, other := range r.tellers {
-		there := other.said.Branch == w.said.Branch
+		sameBranch := other.report.Branch == w.report.Branch
 		switch {
 		case other == w || !other.chosen:
-		case other.frozen && other.next == w: // has written, and is through with that branch
+		case other.frozen && other.next == w: // the successor has written and moved on
 			r.thaw(other)
-		case other.frozen && other.next == nil && there && other.said.Token < w.said.Token:
+		case other.frozen && other.next == nil && sameBranch && other.report.Token < w.report.Token:
 			other.next, alone = w, false
-		case there:
+		case sameBranch:
 			alone = false
 		}
 	}
 	switch {
-	case w.frozen: // on its way to another branch
+	case w.frozen: // it reported just before it was frozen
 	case !more || !alone || w.chosen || !w.victim || r.between+r.anytime >= freezes && rand.N(8) > 0:
-		r.goOn(w)
+		r.proceed(w)
 	case !r.guarded || r.between <= r.anytime:
 		r.between++
 		w.chosen = true
@@ -193,15 +192,15 @@ func (r *bank) hear(w *tellerHandle, more bool) {
 	default:
 		r.anytime++
 		w.chosen = true
-		r.goOn(w)
-		time.AfterFunc(rand.N(50*time.Millisecond), func() { r.moments <- w })
+		r.proceed(w)
+		time.AfterFunc(rand.N(50*time.Millisecond), func() { r.freezeDue <- w })
 	}
 }
 
-func (r *bank) goOn(w *tellerHandle) {
+func (r *bank) proceed(w *tellerHandle) {
 	r.t.Helper()
-	w.asks = false
-	_, err := io.WriteString(w.orders, "go on\n")
+	w.waiting = false
+	_, err := io.WriteString(w.stdin, "go on\n")
 	must(r.t, err)
 }
 
@@ -215,16 +214,16 @@ func (r *bank) thaw(w *tellerHandle) {
 	r.t.Helper()
 	must(r.t, process.Resume(w.cmd.Process.Pid))
 	w.frozen, w.chosen = false, false
-	if w.asks {
-		r.goOn(w)
+	if w.waiting {
+		r.proceed(w)
 	}
 }
 
 func (r *bank) total() (sum tellerReport) {
 	for _, w := range r.tellers {
-		sum.Committed += w.said.Committed
-		sum.Refused += w.said.Refused
-		sum.Unknown += w.said.Unknown
+		sum.Committed += w.report.Committed
+		sum.Rejected += w.report.Rejected
+		sum.Unknown += w.report.Unknown
 	}
 	return sum
 }
@@ -264,10 +263,10 @@ func (r *bank) audit(took time.Duration) damage {
 	if lines < sum.Committed || lines > sum.Committed+sum.Unknown {
 		r.t.Errorf("%d transfers in the journal; the tellers say %d, and perhaps %d more", lines, sum.Committed, sum.Unknown)
 	}
-	if r.guarded && sum.Refused < r.between {
-		r.t.Errorf("%d refusals after %d tellers slept between reading and writing", sum.Refused, r.between)
+	if r.guarded && sum.Rejected < r.between {
+		r.t.Errorf("%d rejections after %d tellers slept between reading and writing", sum.Rejected, r.between)
 	}
-	r.t.Logf("guarded: %v; %d transfers in %v; frozen %d times between reading and writing and %d times at any moment; %d refused, %d unknown; %+v",
-		r.guarded, lines, took.Round(time.Millisecond), r.between, r.anytime, sum.Refused, sum.Unknown, d)
+	r.t.Logf("guarded: %v; %d transfers in %v; frozen %d times between reading and writing and %d times at any moment; %d rejected, %d unknown; %+v",
+		r.guarded, lines, took.Round(time.Millisecond), r.between, r.anytime, sum.Rejected, sum.Unknown, d)
 	return d
 }

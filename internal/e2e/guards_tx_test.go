@@ -4,11 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/sqlguard"
 )
 
@@ -45,7 +47,7 @@ func TestGuardTxRollsBack(t *testing.T) {
 		t.Run("panic", func(t *testing.T) {
 			defer func() {
 				if recover() != "boom" {
-					t.Error("the panic did not go on")
+					t.Error("the panic did not propagate")
 				}
 			}()
 			_ = s.Tx(t.Context(), f, func(ctx context.Context, tx *sql.Tx) error {
@@ -93,15 +95,10 @@ func TestGuardTxRollsBack(t *testing.T) {
 	})
 }
 
-// When the lease ends, database/sql rolls back by itself, and says that it does
-// before it has. Settings of the session that are put back in between would commit
-// on MySQL, where setting autocommit ends the transaction: so nothing more is said
-// on that connection.
-func TestGuardTxEndedElsewhereGivesNoConnectionBack(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.MySQL {
-			return // putting settings back commits nothing elsewhere
-		}
+// On cancellation, database/sql reports ErrTxDone before it has sent ROLLBACK. Restoring
+// autocommit in that window would commit on MySQL, so the connection must be discarded.
+func TestGuardCanceledTxDiscardsConnection(t *testing.T) {
+	eachOf(t, mysqlGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		s.db.SetMaxOpenConns(1)
 		f := fence("given back", 5, "a")
 		must(t, s.Seal(t.Context(), f))
@@ -130,13 +127,9 @@ func TestGuardTxEndedElsewhereGivesNoConnectionBack(t *testing.T) {
 	})
 }
 
-// A statement failed, the function said nothing: PostgreSQL answers COMMIT with
-// a rollback, and that is neither success nor unknown.
+// If the callback ignores a failed statement, PostgreSQL turns COMMIT into a rollback.
 func TestGuardTxSwallowedError(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.Postgres {
-			return // a failed statement does not doom the transaction elsewhere
-		}
+	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("swallowed", 5, "a")
 		must(t, s.Seal(t.Context(), f))
 		err := s.Tx(t.Context(), f, func(ctx context.Context, tx *sql.Tx) error {
@@ -144,8 +137,8 @@ func TestGuardTxSwallowedError(t *testing.T) {
 			_, _ = tx.ExecContext(ctx, "SELECT 1/0")
 			return nil
 		})
-		if err == nil || errors.Is(err, piton.ErrUnknown) || !strings.Contains(err.Error(), "refused COMMIT") {
-			t.Errorf("got %v; want a refused COMMIT", err)
+		if err == nil || errors.Is(err, piton.ErrUnknown) || !strings.Contains(err.Error(), "rejected COMMIT") {
+			t.Errorf("got %v; want a rejected COMMIT", err)
 		}
 		if v := s.value(t, "k"); v != 0 {
 			t.Errorf("value %d; want 0", v)
@@ -156,22 +149,28 @@ func TestGuardTxSwallowedError(t *testing.T) {
 func TestGuardTxRestoresTheConnection(t *testing.T) {
 	query := map[sqlguard.Dialect]string{
 		sqlguard.Postgres: `SELECT current_setting('lock_timeout') || current_setting('statement_timeout') || current_setting('idle_in_transaction_session_timeout') || current_setting('tcp_user_timeout')`,
-		sqlguard.MySQL:    `SELECT CONCAT_WS(' ', @@innodb_lock_wait_timeout, /*M!100000 @@idle_transaction_timeout, @@max_statement_time, */ /*!50700 @@wait_timeout, 1.0, */ @@net_read_timeout, @@net_write_timeout)`,
+		sqlguard.MySQL:    `SELECT CONCAT_WS(' ', @@innodb_lock_wait_timeout, /*M!100000 @@idle_transaction_timeout, @@max_statement_time, */ /*!50700 @@wait_timeout, */ @@net_read_timeout, @@net_write_timeout)`,
 		sqlguard.SQLite:   `PRAGMA busy_timeout`,
 	}
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.db.SetMaxOpenConns(1)
 		var before, inside, after string
 		must(t, s.db.QueryRowContext(t.Context(), query[b.dialect]).Scan(&before))
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		const timeout = 25 * time.Second // below every default of the servers
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		f := fence("restores", 1, "a")
 		must(t, s.Seal(ctx, f), s.Tx(ctx, f, func(ctx context.Context, tx *sql.Tx) error {
 			return tx.QueryRowContext(ctx, query[b.dialect]).Scan(&inside)
 		}))
 		must(t, s.db.QueryRowContext(t.Context(), query[b.dialect]).Scan(&after))
-		if b.dialect == sqlguard.MySQL && (!strings.HasPrefix(inside, "2 2 1.") || !strings.HasSuffix(inside, " 2 2")) {
-			t.Errorf("settings inside %q; want all waits at 2 s and statements just below", inside)
+		if deadline, _ := ctx.Deadline(); b.dialect == sqlguard.MySQL {
+			for field := range strings.FieldsSeq(inside) {
+				seconds, err := strconv.ParseFloat(field, 64)
+				if left := time.Until(deadline); err != nil || seconds < left.Seconds() || seconds > timeout.Seconds() {
+					t.Errorf("settings inside %q; want each between %v and %v", inside, left, timeout)
+				}
+			}
 		}
 		if inside == before || after != before {
 			t.Errorf("settings before %q, inside %q, after %q; want them bounded inside and as before afterwards", before, inside, after)
@@ -179,12 +178,8 @@ func TestGuardTxRestoresTheConnection(t *testing.T) {
 	})
 }
 
-// The bounds only ever lower what the user has set.
-func TestGuardTxKeepsLowerBounds(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.Postgres {
-			return
-		}
+func TestGuardTxKeepsShorterTimeouts(t *testing.T) {
+	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		s.db.SetMaxOpenConns(1)
 		s.exec(t, `SET lock_timeout = '1234ms'`)
 		s.exec(t, `SET statement_timeout = '1h'`)
@@ -201,15 +196,12 @@ func TestGuardTxKeepsLowerBounds(t *testing.T) {
 	})
 }
 
-// THEORY: "EvalPlanQual trap". A fence in the data statement is not read again
-// after the wait for the data row; the guard's own first statement is.
-func TestGuardClosesTheSubqueryTrap(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.Postgres {
-			return
-		}
+// PostgreSQL does not re-evaluate a fence check in a subquery after waiting for the data row, so
+// that approach lets a stale write through. The guard's separate, locking check does not.
+func TestGuardRejectsWhatSubqueryCheckMisses(t *testing.T) {
+	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
-		old, young := fence("trap", 101, "a"), fence("trap", 102, "b")
+		old, newer := fence("trap", 101, "a"), fence("trap", 102, "b")
 		must(t, s.Seal(ctx, old), s.put(ctx, old, "k", 100))
 		const naive = `UPDATE numbers SET v = v + 10 WHERE k = 'k' AND EXISTS (SELECT 1 FROM piton_marks WHERE "lock" = 'trap' AND token <= 101)`
 
@@ -228,12 +220,8 @@ func TestGuardClosesTheSubqueryTrap(t *testing.T) {
 			n, _ := r.RowsAffected()
 			done <- n
 		}()
-		eventually(t, func() bool {
-			var n int
-			must(t, s.db.QueryRowContext(ctx, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`).Scan(&n))
-			return n == 1
-		}, "the naive statement does not wait for the row")
-		must(t, s.Seal(ctx, young))
+		eventually(t, func() bool { return s.lockWaiters(t) == 1 }, "the naive statement does not wait for the row")
+		must(t, s.Seal(ctx, newer))
 		if v := s.value(t, "k"); v != 100 {
 			t.Fatalf("value %d; want 100", v)
 		}
@@ -247,24 +235,20 @@ func TestGuardClosesTheSubqueryTrap(t *testing.T) {
 	})
 }
 
-// A REPEATABLE READ transaction of the caller's own that has read before it was
-// admitted would compute from a state older than the seal.
-func TestGuardAdmitNoticesAnOldSnapshot(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			return // reads and writes of one transaction are of one state; the upgrade is refused as busy
-		}
+// A REPEATABLE READ transaction that reads before Admit would see data from before the seal.
+func TestGuardAdmitRejectsOldSnapshot(t *testing.T) {
+	eachOf(t, serverGuards, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
-		old, young := fence("snapshot", 1, "a"), fence("snapshot", 2, "b")
+		old, newer := fence("snapshot", 1, "a"), fence("snapshot", 2, "b")
 		must(t, s.Seal(ctx, old), s.put(ctx, old, "k", 100))
 		tx, err := s.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
 		must(t, err)
 		defer func() { _ = tx.Rollback() }()
 		_, err = numbers{tx, s.dialect}.Read(ctx, "k")
-		must(t, err, s.put(ctx, old, "k", 150), s.Seal(ctx, young))
-		err = s.Admit(ctx, tx, young)
+		must(t, err, s.put(ctx, old, "k", 150), s.Seal(ctx, newer))
+		err = s.Admit(ctx, tx, newer)
 		if err == nil || errors.Is(err, piton.ErrStale) {
-			t.Fatalf("admit after an early read: %v; want it refused, but not as stale", err)
+			t.Fatalf("admit after an early read: %v; want it rejected, but not as stale", err)
 		}
 		if b.dialect == sqlguard.MySQL && !errors.Is(err, piton.ErrNotSealed) {
 			t.Errorf("admit after an early read: %v; want ErrNotSealed", err)
@@ -272,7 +256,7 @@ func TestGuardAdmitNoticesAnOldSnapshot(t *testing.T) {
 		_ = tx.Rollback() // pgxguard leaves it to the caller
 
 		tx, err = s.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
-		must(t, err, s.Admit(ctx, tx, young))
+		must(t, err, s.Admit(ctx, tx, newer))
 		if v, err := (numbers{tx, s.dialect}).Read(ctx, "k"); v != 150 || err != nil {
 			t.Errorf("read after admit as the first statement: %d, %v; want 150", v, err)
 		}
@@ -280,17 +264,52 @@ func TestGuardAdmitNoticesAnOldSnapshot(t *testing.T) {
 	})
 }
 
-// eventually polls until ok, for at most ten seconds.
-func eventually(tb testing.TB, ok func() bool, otherwise string) {
-	tb.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	end := time.After(10 * time.Second)
-	for !ok() {
-		select {
-		case <-ticker.C:
-		case <-end:
-			tb.Fatal(otherwise)
+// The deadline exceeds the largest timeout that the servers accept.
+func TestGuardDistantDeadline(t *testing.T) {
+	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*24*time.Hour)
+		defer cancel()
+		f := piton.Fence{Lock: "a", Token: 1, Holder: "h"}
+		must(t, s.Seal(ctx, f), s.Tx(ctx, f, func(context.Context, *sql.Tx) error { return nil }))
+	})
+}
+
+// A caller that ignores Admit's error cannot write, even after rolling back to a savepoint.
+func TestGuardFailedAdmitRollsBack(t *testing.T) {
+	eachOf(t, sqlBackends, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
+		old := fence("rejected", 1, "a")
+		must(t, s.Seal(t.Context(), old), s.put(t.Context(), old, "k", 1), s.Seal(t.Context(), fence("rejected", 2, "b")))
+		tx, err := s.db.BeginTx(t.Context(), nil)
+		must(t, err)
+		_, err = tx.ExecContext(t.Context(), "SAVEPOINT s")
+		must(t, err)
+		if err := s.Admit(t.Context(), tx, old); !errors.Is(err, piton.ErrStale) {
+			t.Errorf("%v; want a rejection", err)
 		}
+		_, _ = tx.ExecContext(t.Context(), "ROLLBACK TO SAVEPOINT s")
+		written, committed := numbers{tx, s.dialect}.Write(t.Context(), "k", 2), tx.Commit()
+		if v := s.value(t, "k"); v != 1 || written == nil || committed == nil {
+			t.Errorf("value %d, %v, %v; want nothing written, and errors", v, written, committed)
+		}
+	})
+}
+
+// Without autocommit, any query leaves a transaction open on its pooled connection.
+func TestGuardNeedsAutocommit(t *testing.T) {
+	dsn := servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?autocommit=0"
+	db, err := sql.Open("mysql", dsn)
+	must(t, err)
+	defer func() { must(t, db.Close()) }()
+	db.SetMaxOpenConns(1)
+	g, err := sqlguard.New(db, sqlguard.MySQL)
+	must(t, err, g.Migrate(t.Context()))
+	f := piton.Fence{Lock: "a", Token: 1, Holder: "h"}
+	if _, _, err := g.Mark(t.Context(), f.Lock); err != nil {
+		t.Fatal(err)
 	}
+	err = g.Seal(t.Context(), f)
+	if err == nil || !strings.Contains(err.Error(), "autocommit=1") {
+		t.Errorf("%v; want advice to set autocommit=1", err)
+	}
+	t.Log(err)
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"net/http"
@@ -12,47 +13,34 @@ import (
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/httpguard"
 	"github.com/pitonlock/piton/internal/faultproxy"
-	"github.com/pitonlock/piton/sqlguard"
 )
 
-// When the answer to COMMIT is lost between a service and its database, its client
-// hears that it is unknown, whatever became of it, and never 200 or a refusal.
-func TestHTTPGuardCommitAnswerLost(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite {
-			return // no network between
-		}
-		p := faultproxy.Start(t, loopback.FindString(dsn))
-		far, err := sqlguard.New(b.open(t, loopback.ReplaceAllString(dsn, p.Addr())).db, b.dialect)
-		must(t, err)
-		far.CommitTimeout = 300 * time.Millisecond
+// If the service loses the response to COMMIT, its client gets an unknown outcome.
+func TestHTTPGuardCommitResponseLost(t *testing.T) {
+	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+		proxied, p := b.openProxied(t, dsn)
 		f := fence("lost", 1, "a")
-		must(t, far.Seal(t.Context(), f))
+		must(t, s.Seal(t.Context(), f))
+		faultAtCommit(p, faultproxy.ToClient, faultproxy.Reset)
 		server := httptest.NewServer(httpguard.Handler(
-			func(*http.Request) string { return f.Lock }, far.Tx,
+			func(*http.Request) string { return f.Lock }, proxied.Tx,
 			func(w http.ResponseWriter, r *http.Request, tx *sql.Tx) error {
-				p.OnData(func(dir faultproxy.Direction, data []byte) {
-					if dir == faultproxy.ToServer && isCommit(data) {
-						p.Set(faultproxy.ToClient, faultproxy.Drop)
-					}
-				})
 				w.WriteHeader(http.StatusOK)
 				return numbers{tx, b.dialect}.Write(r.Context(), "k", 9)
 			}))
 		defer server.Close()
-		err = put(t, server, f)
+		err := guardedPut(t, server, f)
 		var problem *httpguard.Problem
 		if !errors.Is(err, piton.ErrUnknown) || errors.Is(err, piton.ErrStale) || !errors.As(err, &problem) || problem.Status != http.StatusInternalServerError {
 			t.Errorf("the client got %v; want a problem that is unknown", err)
 		}
-		p.OnData(nil)
-		p.ResetAll()
-		eventually(t, func() bool { return s.value(t, "k") == 9 }, "what was committed is not in the database")
+		p.Heal()
+		eventually(t, func() bool { return s.value(t, "k") == 9 }, "the transaction did not commit")
 	})
 }
 
-// put sends one guarded request and returns what CheckResponse makes of its answer.
-func put(t *testing.T, server *httptest.Server, f piton.Fence) error {
+// guardedPut sends a request under f and returns the result of CheckResponse.
+func guardedPut(t *testing.T, server *httptest.Server, f piton.Fence) error {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, server.URL, strings.NewReader("{}"))
 	must(t, err)
@@ -65,13 +53,12 @@ func put(t *testing.T, server *httptest.Server, f piton.Fence) error {
 	return httpguard.CheckResponse(resp)
 }
 
-// A handler that hangs, and does not heed its context, keeps the next holder waiting
-// until the time limit, and writes nothing afterwards.
-func TestHTTPGuardHandlerHangs(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
+// A handler that ignores its context blocks the next holder only until the timeout.
+func TestLongHTTPGuardHandlerHangs(t *testing.T) {
+	eachInParallel(t, guardBackends, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		f, next := fence("hangs", 1, "a"), fence("hangs", 2, "b")
 		must(t, s.Seal(t.Context(), f))
-		inside, goOn := make(chan struct{}), make(chan struct{})
+		inside, proceed := make(chan struct{}), make(chan struct{})
 		server := httptest.NewServer(httpguard.Handler(
 			func(*http.Request) string { return f.Lock }, s.Tx,
 			func(w http.ResponseWriter, _ *http.Request, tx *sql.Tx) error {
@@ -79,30 +66,34 @@ func TestHTTPGuardHandlerHangs(t *testing.T) {
 					return err
 				}
 				close(inside)
-				<-goOn
+				<-proceed
 				_ = numbers{tx, b.dialect}.Write(t.Context(), "k", 9)
 				w.WriteHeader(http.StatusOK)
 				return nil
-			}, httpguard.WithTimeout(300*time.Millisecond)))
+			}, httpguard.WithTimeout(5*time.Second)))
 		defer server.Close()
-		answered := make(chan error, 1)
-		go func() { answered <- put(t, server, f) }()
-		<-inside
-		start := time.Now()
-		must(t, s.Seal(t.Context(), next))
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("the next holder's seal took %v", took)
+		result := make(chan error, 1)
+		go func() { result <- guardedPut(t, server, f) }()
+		select {
+		case <-inside:
+		case err := <-result:
+			t.Fatalf("the request ended early: %v", err)
 		}
-		close(goOn)
-		err := <-answered
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // below the default timeout
+		defer cancel()
+		if err := s.Seal(ctx, next); err != nil {
+			t.Errorf("the next holder's seal: %v", err)
+		}
+		close(proceed)
+		err := <-result
 		var problem *httpguard.Problem
 		if !errors.As(err, &problem) || problem.Type != httpguard.TypeRolledBack || problem.Status != http.StatusServiceUnavailable {
-			t.Errorf("the late request was answered %v; want 503, rolled back", err)
+			t.Errorf("the late request got %v; want 503, rolled back", err)
 		}
 		if v := s.value(t, "k"); v != 0 {
 			t.Errorf("the late handler wrote %d", v)
 		}
-		if err := put(t, server, f); !errors.Is(err, piton.ErrStale) {
+		if err := guardedPut(t, server, f); !errors.Is(err, piton.ErrStale) {
 			t.Errorf("the next request of the old holder: %v", err)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// A column that cannot keep a token would let every stale holder in. The first update says so.
+// A column that truncates or rounds tokens would admit stale holders, so the first update fails.
 func TestGuardRowsTokenColumns(t *testing.T) {
 	keeps := map[sqlguard.Dialect]map[string]bool{
 		sqlguard.Postgres: {"bigint": true, "numeric": true, "double precision": true, "int": false, "real": false},
@@ -20,7 +20,7 @@ func TestGuardRowsTokenColumns(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			dsn := b.dsn(t)
 			if b.dialect == sqlguard.MySQL {
-				dsn += "&sql_mode=%27%27" // in which it stores the nearest number that a column can keep
+				dsn += "&sql_mode=%27%27" // clamps out-of-range values instead of failing
 			}
 			s := b.open(t, dsn)
 			for kind, keeps := range keeps[b.dialect] {
@@ -29,17 +29,17 @@ func TestGuardRowsTokenColumns(t *testing.T) {
 				s.exec(t, `INSERT INTO account_balances (id, balance) VALUES (1, 100)`)
 				rows, err := sqlguard.NewRows(b.dialect, sqlguard.Columns{Table: "account_balances", Key: "id"})
 				must(t, err)
-				old, young := fence("accounts/1", 1764590000123, "a"), fence("accounts/1", 1764590000124, "b") // as Redis grants them
-				err = rows.Update(t.Context(), s.db, old, 1, s.one(), 1)
+				old, newer := fence("accounts/1", 1764590000123, "a"), fence("accounts/1", 1764590000124, "b") // as Redis grants them
+				err = rows.Update(t.Context(), s.db, old, 1, s.addClause(), 1)
 				if !keeps {
 					if err == nil || errors.Is(err, piton.ErrUnknown) {
-						t.Errorf("%s: %v; want that the column is refused", kind, err)
+						t.Errorf("%s: %v; want a definite error", kind, err)
 					}
 					continue
 				}
-				must(t, err, rows.Update(t.Context(), s.db, old, 1, s.one(), 1), rows.Update(t.Context(), s.db, young, 1, s.one(), 1))
+				must(t, err, rows.Update(t.Context(), s.db, old, 1, s.addClause(), 1), rows.Update(t.Context(), s.db, newer, 1, s.addClause(), 1))
 				var stale *piton.StaleError
-				if err := rows.Update(t.Context(), s.db, old, 1, s.one(), 1); !errors.As(err, &stale) || stale.Mark.Token != young.Token {
+				if err := rows.Update(t.Context(), s.db, old, 1, s.addClause(), 1); !errors.As(err, &stale) || stale.Mark.Token != newer.Token {
 					t.Errorf("%s: %v; want a StaleError", kind, err)
 				}
 				if b := s.balance(t, "account_balances"); b != 103 {
@@ -50,7 +50,6 @@ func TestGuardRowsTokenColumns(t *testing.T) {
 	}
 }
 
-// Rows are found in whatever shows them as a table, also when nothing has to be changed.
 func TestGuardRowsOfViewsAndPartitions(t *testing.T) {
 	const table = `CREATE TABLE kept (id bigint PRIMARY KEY, balance bigint NOT NULL, last_fencing_token bigint)`
 	const view = `CREATE VIEW account_balances AS SELECT id, balance, last_fencing_token FROM kept`
@@ -85,9 +84,9 @@ func TestGuardRowsOfViewsAndPartitions(t *testing.T) {
 				must(t, err)
 				f := fence("accounts/1", 101, "a")
 				for range 2 {
-					must(t, rows.Update(t.Context(), s.db, f, 1, s.one(), 1), rows.Update(t.Context(), s.db, f, 1, ""), s.add(t.Context(), rows, f, 1, 0))
+					must(t, rows.Update(t.Context(), s.db, f, 1, s.addClause(), 1), rows.Update(t.Context(), s.db, f, 1, ""), s.add(t.Context(), rows, f, 1, 0))
 				}
-				if err := rows.Update(t.Context(), s.db, fence("accounts/1", 100, "b"), 1, s.one(), 1); !errors.Is(err, piton.ErrStale) {
+				if err := rows.Update(t.Context(), s.db, fence("accounts/1", 100, "b"), 1, s.addClause(), 1); !errors.Is(err, piton.ErrStale) {
 					t.Errorf("an older fence: %v; want ErrStale", err)
 				}
 				if err := rows.Update(t.Context(), s.db, f, 2, ""); !errors.Is(err, sqlguard.ErrNoRow) {
@@ -101,8 +100,8 @@ func TestGuardRowsOfViewsAndPartitions(t *testing.T) {
 	}
 }
 
-// MariaDB in the mode of Oracle takes no column twice in one statement.
-func TestGuardRowsInTheModeOfOracle(t *testing.T) {
+// MariaDB's Oracle mode forbids assigning a column twice in one statement.
+func TestGuardRowsOracleMode(t *testing.T) {
 	for _, b := range sqlBackends {
 		if b.dialect != sqlguard.MySQL || isMySQL {
 			continue
@@ -114,8 +113,8 @@ func TestGuardRowsInTheModeOfOracle(t *testing.T) {
 			rows, err := sqlguard.NewRows(b.dialect, sqlguard.Columns{Table: "account_balances", Key: "id"})
 			must(t, err)
 			f := fence("accounts/1", 101, "a")
-			must(t, rows.Update(t.Context(), s.db, f, 1, s.one(), 1), rows.Update(t.Context(), s.db, f, 1, ""), s.add(t.Context(), rows, f, 1, 1))
-			if err := rows.Update(t.Context(), s.db, fence("accounts/1", 100, "b"), 1, s.one(), 1); !errors.Is(err, piton.ErrStale) {
+			must(t, rows.Update(t.Context(), s.db, f, 1, s.addClause(), 1), rows.Update(t.Context(), s.db, f, 1, ""), s.add(t.Context(), rows, f, 1, 1))
+			if err := rows.Update(t.Context(), s.db, fence("accounts/1", 100, "b"), 1, s.addClause(), 1); !errors.Is(err, piton.ErrStale) {
 				t.Errorf("an older fence: %v; want ErrStale", err)
 			}
 			if b := s.balance(t, "account_balances"); b != 102 {

@@ -11,8 +11,9 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-func TestGuardLaws(t *testing.T) {
-	eachOf(t, append(behindPooler(t), guardBackends...), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+// Package pgxguard runs the suite itself, in each of pgx's query modes.
+func TestGuardConformance(t *testing.T) {
+	eachOf(t, append(behindPooler(t), sqlBackends...), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		guardtest.Run(t, b.harness(dsn, s))
 	})
 }
@@ -99,7 +100,7 @@ func databaseOf(tb testing.TB, s *sqlStore) (name string) {
 	return name
 }
 
-func TestGuardNewRefuses(t *testing.T) {
+func TestGuardNewValidatesArguments(t *testing.T) {
 	if _, err := sqlguard.New(nil, sqlguard.Postgres); err == nil {
 		t.Error("a nil database was accepted")
 	}

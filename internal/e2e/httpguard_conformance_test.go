@@ -18,19 +18,18 @@ import (
 	"github.com/pitonlock/piton/httpguard"
 )
 
-// The laws of guards on a service over HTTP, whose storage is each database.
-func TestHTTPGuardLaws(t *testing.T) {
+func TestHTTPGuardConformance(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		h := b.harness(dsn, s)
-		h.Open = func(context.Context) (guardtest.Store, error) { return serve(s) }
+		h.Open = func(context.Context) (guardtest.Store, error) { return startNumberService(s) }
 		h.InUse = func(guardtest.Store) int { return s.db.Stats().InUse }
 		h.OneWriter = false // no transaction is open between two requests
 		guardtest.Run(t, h)
 	})
 }
 
-// serve starts a service that keeps numbers, and returns a client of it.
-func serve(s *sqlStore) (*httpStore, error) {
+// startNumberService serves the numbers table over HTTP and returns a client.
+func startNumberService(s *sqlStore) (*httpStore, error) {
 	lock := func(r *http.Request) string { return r.URL.Query().Get("lock") }
 	mux := http.NewServeMux()
 	mux.Handle("/fence", httpguard.SealHandler(s))
@@ -83,12 +82,11 @@ func (s *httpStore) Mark(ctx context.Context, lock string) (piton.Fence, bool, e
 }
 
 func (s *httpStore) Seal(ctx context.Context, f piton.Fence) error {
-	return s.whole(ctx, s.guard.Seal(ctx, f))
+	return s.addHolder(ctx, s.guard.Seal(ctx, f))
 }
 
-// whole adds the holder of the mark, which the service never tells and the laws
-// compare.
-func (s *httpStore) whole(ctx context.Context, err error) error {
+// addHolder fills in the mark's holder, which the service withholds and the suite compares.
+func (s *httpStore) addHolder(ctx context.Context, err error) error {
 	var stale *piton.StaleError
 	if !errors.As(err, &stale) {
 		return err
@@ -121,7 +119,7 @@ type httpTx struct {
 	ended  bool
 }
 
-func (t *httpTx) send(ctx context.Context, method, key string, values map[string]int64, answer *int64) error {
+func (t *httpTx) send(ctx context.Context, method, key string, values map[string]int64, result *int64) error {
 	body, err := json.Marshal(values)
 	if err != nil {
 		return err
@@ -138,7 +136,7 @@ func (t *httpTx) send(ctx context.Context, method, key string, values map[string
 	}
 	defer resp.Body.Close()
 	if err := httpguard.CheckResponse(resp); err != nil {
-		return t.whole(ctx, err)
+		return t.addHolder(ctx, err)
 	}
 	text, err := io.ReadAll(resp.Body)
 	switch {
@@ -146,8 +144,8 @@ func (t *httpTx) send(ctx context.Context, method, key string, values map[string
 		return err
 	case resp.StatusCode > 299:
 		return fmt.Errorf("%s: %s", resp.Status, text)
-	case answer != nil:
-		return json.Unmarshal(text, answer)
+	case result != nil:
+		return json.Unmarshal(text, result)
 	}
 	return nil
 }
