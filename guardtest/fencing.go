@@ -121,7 +121,7 @@ func checkNoReadHole(ctx context.Context, h Harness) error {
 			return err
 		}
 		// The old holder wakes between the new one's read and its first write.
-		if err := wantStale("write of the old holder after the new one's read", tryBegin(ctx, s[0], old), old, newer); err != nil {
+		if err := wantStale("late write", tryBegin(ctx, s[0], old), old, newer); err != nil {
 			return err
 		}
 		if err := errors.Join(write(ctx, s[1], newer, key, 105), wantValue(ctx, s[1], newer, key, 105)); err != nil {
@@ -185,14 +185,14 @@ func checkOneHolderPerToken(ctx context.Context, h Harness) error {
 		if err := seal(ctx, s[0], first); err != nil {
 			return err
 		}
-		if err := wantStale("seal with the same token by another holder", s[1].Seal(ctx, second), second, first); err != nil {
+		if err := wantStale("seal by another holder", s[1].Seal(ctx, second), second, first); err != nil {
 			return err
 		}
-		if err := wantStale("write with the same token by another holder", tryBegin(ctx, s[1], second), second, first); err != nil {
+		if err := wantStale("write by another holder", tryBegin(ctx, s[1], second), second, first); err != nil {
 			return err
 		}
 		padded := piton.Fence{Lock: first.Lock, Token: first.Token, Holder: first.Holder + " "}
-		if err := wantStale("seal by a holder that differs by a trailing space", s[1].Seal(ctx, padded), padded, first); err != nil {
+		if err := wantStale("seal by a padded holder", s[1].Seal(ctx, padded), padded, first); err != nil {
 			return err
 		}
 		for i := range int64(3) {

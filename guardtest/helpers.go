@@ -106,7 +106,8 @@ func wantStale(what string, err error, f, mark piton.Fence) error {
 	case !errors.As(err, &stale) || !errors.Is(err, piton.ErrStale):
 		return fmt.Errorf("%s: want a *piton.StaleError, got: %w", what, err)
 	case stale.Fence != f || stale.Mark != mark:
-		return fmt.Errorf("%s: the StaleError says fence %v and mark %v; want %v and %v", what, stale.Fence, stale.Mark, f, mark)
+		return fmt.Errorf("%s: the StaleError says fence %v and mark %v; want %v and %v",
+			what, stale.Fence, stale.Mark, f, mark)
 	}
 	return nil
 }

@@ -15,7 +15,8 @@ func confusableNames() []string {
 	all := []string{base}
 	for _, odd := range []string{
 		"a", "A", "a ", " a", "a  ", "a\t", "a\n", "a/", "/a", "a/b", "ab", "abc", "ä", "Ä", "a\u0308", "ss", "ß",
-		"%", "_", "a%", "a_", "*", "?", "{a}", "{", "}", "[a]", "'", "''", "\"", "`", "\\", "\\\\", ";", "--", "/*", "$1", "?1", ":a",
+		"%", "_", "a%", "a_", "*", "?", "{a}", "{", "}", "[a]",
+		"'", "''", "\"", "`", "\\", "\\\\", ";", "--", "/*", "$1", "?1", ":a",
 		"'; DROP TABLE piton_marks; --", "' OR '1'='1", "NULL", "null", "0", "00", "1e1", "10",
 		"🧗", "🧗\u200d♀️", "日本語", "\u202e", "\u00a0", "\ufeff", "\x01", "\x7f", "\U0010ffff", "e\u0301", "é", "İ", "i", "ı",
 	} {
@@ -51,10 +52,13 @@ func checkOddNames(ctx context.Context, h Harness) error {
 		} {
 			f := piton.Fence{Lock: bad, Token: 1, Holder: randomHex(16)}
 			if err := s[0].Seal(ctx, f); err == nil || errors.Is(err, piton.ErrStale) {
-				return fmt.Errorf("seal of the name %.20q with %d bytes: %v; want a validation error", bad, len(bad), err)
+				return fmt.Errorf("seal of the name %.20q with %d bytes: %v; want a validation error",
+					bad, len(bad), err)
 			}
-			if err := tryBegin(ctx, s[0], f); err == nil || errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed) {
-				return fmt.Errorf("begin under the name %.20q with %d bytes: %v; want a validation error", bad, len(bad), err)
+			err := tryBegin(ctx, s[0], f)
+			if err == nil || errors.Is(err, piton.ErrStale) || errors.Is(err, piton.ErrNotSealed) {
+				return fmt.Errorf("begin under the name %.20q with %d bytes: %v; want a validation error",
+					bad, len(bad), err)
 			}
 		}
 		return nil

@@ -118,7 +118,9 @@ func Handler[T any](
 
 // readRequest validates the fence header and reads the body. This happens before the transaction
 // begins so that a client that stalls mid-upload holds no database locks.
-func (s *settings) readRequest(w http.ResponseWriter, r *http.Request, lock func(r *http.Request) string) (piton.Fence, []byte, *Problem) {
+func (s *settings) readRequest(
+	w http.ResponseWriter, r *http.Request, lock func(r *http.Request) string,
+) (piton.Fence, []byte, *Problem) {
 	f, err := FromRequest(r)
 	var problem *Problem
 	if errors.As(err, &problem) {

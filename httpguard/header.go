@@ -17,7 +17,7 @@ const Header = "Fencing-Token"
 const (
 	// maxHolderBytes is the longest holder ID that the SQL guards can store.
 	maxHolderBytes = 512
-	// maxHeaderBytes fits any valid fence: lock and holder take at most 1026 bytes each when quoted.
+	// maxHeaderBytes fits any valid fence: a quoted lock or holder takes at most 1026 bytes.
 	maxHeaderBytes = 2200
 )
 

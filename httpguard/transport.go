@@ -84,7 +84,8 @@ func (t *Transport) allowsHost(host string) bool {
 func isSameOrigin(r *http.Request) bool {
 	for r.Response != nil {
 		from := r.Response.Request
-		if from == nil || !strings.EqualFold(from.URL.Scheme, r.URL.Scheme) || !strings.EqualFold(from.URL.Host, r.URL.Host) {
+		if from == nil || !strings.EqualFold(from.URL.Scheme, r.URL.Scheme) ||
+			!strings.EqualFold(from.URL.Host, r.URL.Host) {
 			return false
 		}
 		r = from

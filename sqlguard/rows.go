@@ -171,7 +171,9 @@ func wrapIfUnknown(db Querier, err error) error {
 }
 
 // tryUpdate runs the conditional UPDATE and reports whether it matched a row.
-func (r *Rows) tryUpdate(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (found bool, err error) {
+func (r *Rows) tryUpdate(
+	ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any,
+) (found bool, err error) {
 	stored, err := r.execUpdate(ctx, db, f, key, set, args)
 	switch {
 	case err != nil:
@@ -185,7 +187,9 @@ func (r *Rows) tryUpdate(ctx context.Context, db Querier, f piton.Fence, key any
 }
 
 // execUpdate returns the token as the row stored it, or 0 if no row matched.
-func (r *Rows) execUpdate(ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any) (stored int64, err error) {
+func (r *Rows) execUpdate(
+	ctx context.Context, db Querier, f piton.Fence, key any, set string, args []any,
+) (stored int64, err error) {
 	query, all := r.buildUpdate(f, key, set, args)
 	if r.dialect == MySQL {
 		result, err := db.ExecContext(ctx, query, all...)
@@ -201,7 +205,7 @@ func (r *Rows) execUpdate(ctx context.Context, db Querier, f piton.Fence, key an
 		}
 		changed, err := result.RowsAffected()
 		if changed > 0 {
-			stored = int64(f.Token) // Oracle mode or an inserting trigger leaves LAST_INSERT_ID unset
+			stored = int64(f.Token) // Oracle mode or a trigger left LAST_INSERT_ID unset
 		}
 		return stored, err
 	}

@@ -27,8 +27,8 @@ type session struct {
 	hasTriggers bool  // SQLite only: sqlfence is installed
 
 	receipt        *guardsql.Receipt
-	unconfirmed    bool        // the server may not have rolled back yet, and may still lock the receipt
-	receiptClaimed atomic.Bool // set by release to reuse the receipt, or by end to keep it as evidence
+	unconfirmed    bool        // a pending rollback may still lock the receipt
+	receiptClaimed atomic.Bool // by release for reuse, or by end as evidence
 }
 
 // run calls work in a new transaction and commits if it returns nil.

@@ -66,7 +66,8 @@ var firstAdmissions = func() (variants [1 << len(timeoutSettings)]string) {
 // the timeouts that are shorter than the session's own.
 func (s SessionTimeouts) FirstAdmission(f piton.Fence, t Timeouts) (statement string, args []any) {
 	if t.Statement > 0 {
-		t.LockWait = 0 // covered by statement_timeout, except for this statement, which blocks nobody
+		// statement_timeout limits later lock waits, and a waiting admission blocks nobody.
+		t.LockWait = 0
 	}
 	mask, timeout := 0, int64(0)
 	for i, setting := range [...]struct {

@@ -133,7 +133,7 @@ func (t *implicitTx) send(ctx context.Context, admission string, args []any, b *
 	fenced := &pgx.Batch{}
 	fenced.Queue(admission, args...)
 	for _, q := range b.QueuedQueries {
-		fenced.Queue(q.SQL, q.Arguments...) // without q.Fn, which Close would call after a rejection
+		fenced.Queue(q.SQL, q.Arguments...) // no q.Fn: Close would call it after a rejection
 	}
 	results := t.conn.SendBatch(ctx, fenced)
 	t.err = results.QueryRow().Scan(&t.evidence.TxID)

@@ -58,7 +58,7 @@ func arePlainArgs(args []any) bool {
 		switch arg.(type) {
 		case pgx.NamedArgs, pgx.StrictNamedArgs:
 		case pgx.QueryRewriter, // could use the connection before the admission
-			pgx.QueryExecMode, pgx.QueryResultFormats, pgx.QueryResultFormatsByOID: // not for batches
+			pgx.QueryExecMode, pgx.QueryResultFormats, pgx.QueryResultFormatsByOID:
 			return false
 		}
 	}
@@ -122,7 +122,7 @@ func (t *lazyTx) send(ctx context.Context, b *pgx.Batch, queueFirst func(*pgx.Ba
 	statement, args := t.receipt.Attach(session.FirstAdmission(t.fences[0], timeouts))
 	b.Queue(statement, args...)
 	for _, f := range t.fences[1:] {
-		statement, args := guardsql.Admission(f, guardsql.Timeouts{}) // the timeouts are already set
+		statement, args := guardsql.Admission(f, guardsql.Timeouts{}) // already set above
 		b.Queue(statement, args...)
 	}
 	if queueFirst != nil {
@@ -213,7 +213,9 @@ func (t *lazyTx) Rollback(ctx context.Context) error {
 }
 
 // CopyFrom implements [pgx.Tx].
-func (t *lazyTx) CopyFrom(ctx context.Context, table pgx.Identifier, columns []string, source pgx.CopyFromSource) (int64, error) {
+func (t *lazyTx) CopyFrom(
+	ctx context.Context, table pgx.Identifier, columns []string, source pgx.CopyFromSource,
+) (int64, error) {
 	if err := t.ensureBegun(ctx); err != nil {
 		return 0, err
 	}
