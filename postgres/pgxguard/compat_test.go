@@ -78,7 +78,7 @@ var typicalStatements = map[string]func(context.Context, pgx.Tx) (any, error){
 }
 
 // Batching the first statement must not change its result or the state of the connection.
-func TestTxMatchesPlainTransaction(t *testing.T) {
+func TestLongTxMatchesPlainTransaction(t *testing.T) {
 	inEachMode(t, func(t *testing.T, dsn string, _, direct *store, configure func(*pgxpool.Config)) {
 		direct.exec(t, `CREATE TYPE mood AS ENUM ('sad', 'ok')`)
 		direct.exec(t, `CREATE TYPE thing AS (a text, b int)`)
