@@ -65,7 +65,7 @@ func (s *sqlStore) resolveWrite(t *testing.T, txErr error, key string) sqlguard.
 	return outcome
 }
 
-func TestGuardCommitLostInNetwork(t *testing.T) {
+func TestLongGuardCommitLostInNetwork(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		for name, c := range map[string]struct {
 			direction faultproxy.Direction

@@ -18,8 +18,12 @@ import (
 	"github.com/pitonlock/piton/httpguard"
 )
 
-func TestHTTPGuardConformance(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+func TestHTTPGuardConformance(t *testing.T) { runHTTPConformance(t, guardBackends[:1]) }
+
+func TestLongHTTPGuardConformance(t *testing.T) { runHTTPConformance(t, guardBackends[1:]) }
+
+func runHTTPConformance(t *testing.T, backends []sqlBackend) {
+	eachInParallel(t, backends, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		h := b.harness(dsn, s)
 		h.Open = func(context.Context) (guardtest.Store, error) { return startNumberService(s) }
 		h.InUse = func(guardtest.Store) int { return s.db.Stats().InUse }
