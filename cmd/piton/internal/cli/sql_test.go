@@ -246,7 +246,7 @@ func TestLongSQLConnectionLostAtCommit(t *testing.T) {
 		}{
 			{"response", faultproxy.ToClient, true, 0, "2\n", "2\n"},
 			{"request", faultproxy.ToServer, true, exitUnavailable, "nothing was written", "1\n"},
-			{"everything", faultproxy.ToClient, false, exitUnknown, "may or may not have been carried out; look at the data before repeating it", "2\n"},
+			{"everything", faultproxy.ToClient, false, exitUnknown, "may or may not have committed; check before retrying", "2\n"},
 		} {
 			t.Run(name+" "+c.what, func(t *testing.T) {
 				t.Parallel()
