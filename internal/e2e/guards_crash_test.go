@@ -15,13 +15,11 @@ import (
 
 // eachPostgresGuard runs test on pgx, lib/pq and pgxguard.
 func eachPostgresGuard(t *testing.T, test func(t *testing.T, b sqlBackend)) {
-	for _, b := range guardBackends {
-		if b.dialect == sqlguard.Postgres {
-			t.Run(b.name, func(t *testing.T) {
-				t.Parallel()
-				test(t, b)
-			})
-		}
+	for _, b := range postgresGuards {
+		t.Run(b.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, b)
+		})
 	}
 }
 
@@ -98,7 +96,7 @@ func TestOutcomeAfterBackendCrash(t *testing.T) {
 }
 
 // A promoted standby reuses the transaction IDs that it never received.
-func TestOutcomeAfterFailover(t *testing.T) {
+func TestLongOutcomeAfterFailover(t *testing.T) {
 	eachPostgresGuard(t, func(t *testing.T, b sqlBackend) {
 		pair, _ := servertest.StartPostgresPair(t)
 		primary, standby := b.open(t, pair.Primary.DSN()), b.open(t, pair.Standby.DSN())
