@@ -1,2 +1,2 @@
-// Package rules holds the rules that this repository keeps, as tests.
+// Package rules tests the structure of the repository and the accuracy of its documentation.
 package rules

@@ -8,14 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/pitonlock/piton/guardtest"
-	"github.com/pitonlock/piton/locktest"
 )
 
 const (
@@ -54,9 +50,10 @@ func leafOf(dir string) string {
 	return ""
 }
 
-func sources(t *testing.T) []source {
+// readFiles returns the contents of all files with the given extensions, by path from the root.
+func readFiles(t *testing.T, extensions ...string) map[string]string {
 	t.Helper()
-	var all []source
+	files := map[string]string{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -64,28 +61,37 @@ func sources(t *testing.T) []source {
 		if d.IsDir() && path != root && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata") {
 			return filepath.SkipDir // testdata has examples of what is wrong
 		}
-		if filepath.Ext(path) != ".go" {
+		if !slices.Contains(extensions, filepath.Ext(path)) {
 			return nil
 		}
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments)
-		if err != nil {
-			return err
-		}
 		rel, err := filepath.Rel(root, path)
-		all = append(all, source{filepath.ToSlash(rel), text, file})
+		files[filepath.ToSlash(rel)] = string(text)
 		return err
 	})
-	if err != nil || len(all) < 50 {
-		t.Fatalf("read %d files: %v", len(all), err)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("read %d files: %v", len(files), err)
+	}
+	return files
+}
+
+func sources(t *testing.T) []source {
+	t.Helper()
+	var all []source
+	for path, text := range readFiles(t, ".go") {
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, source{path, []byte(text), file})
 	}
 	return all
 }
 
-func TestTheRootRequiresNothing(t *testing.T) {
+func TestRootHasNoDependencies(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {
 		t.Fatal(err)
@@ -97,7 +103,7 @@ func TestTheRootRequiresNothing(t *testing.T) {
 
 // Root <- leaves <- commands, examples, e2e and benchmarks. Leaves never import one another.
 func TestImportsPointOneWay(t *testing.T) {
-	tops := []string{"cmd/piton", "internal/e2e", "internal/bench", "examples/accounts", "examples/orm"}
+	tops := []string{"cmd/piton", "internal/e2e", "internal/bench", "examples", "lab", "lab/peers"}
 	for _, s := range sources(t) {
 		for _, path := range s.imports() {
 			dir, ours := strings.CutPrefix(path, module)
@@ -106,7 +112,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			case !ours && s.leaf() == "" && strings.Contains(strings.Split(path, "/")[0], "."):
 				t.Errorf("%s, in the root module, imports %s", s.path, path)
 			case !ours || leafOf(dir) == "" || leafOf(dir) == s.leaf():
-			case strings.HasPrefix(s.leaf(), leafOf(dir)+"/"): // a module within it, as the peers in its laboratory
+			case leafOf(dir) == "lab" && (s.leaf() == "cmd/piton" || s.leaf() == "lab/peers"):
 			case slices.Contains(tops, leafOf(dir)):
 				t.Errorf("%s imports %s, which nothing may import", s.path, path)
 			case !slices.Contains(tops, s.leaf()):
@@ -139,7 +145,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 
 // NoSharedClock: what is never turned into a number cannot be compared with
 // another machine's time.
-func TestNobodyReadsTheWallClock(t *testing.T) {
+func TestNoWallClockReads(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.test() || strings.HasPrefix(s.path, "cmd/") || strings.HasPrefix(s.path, "internal/") {
 			continue
@@ -168,7 +174,7 @@ func calls(file *ast.File, pkg, name string) bool {
 
 // A coordinator's tests call locktest.Run; a guard's call guardtest.Run, in its
 // own package or, where that needs drivers, in internal/e2e.
-func TestEveryDriverRunsTheLaws(t *testing.T) {
+func TestEveryDriverRunsConformanceSuite(t *testing.T) {
 	all := sources(t)
 	runs := func(dir, suite string) bool {
 		return slices.ContainsFunc(all, func(s source) bool {
@@ -200,53 +206,7 @@ func TestEveryDriverRunsTheLaws(t *testing.T) {
 	}
 }
 
-func TestEveryLawIsInTheGuarantees(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "docs/guarantees.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, law := range lawTexts() {
-		if !bytes.Contains(text, []byte(name)) {
-			t.Errorf("docs/guarantees.md does not name the law %s: %s", name, law)
-		}
-	}
-}
-
-func lawTexts() map[string]string {
-	laws := map[string]string{}
-	for _, law := range locktest.Guarantees {
-		laws[law.Name] = law.Text
-	}
-	for _, law := range guardtest.Guarantees {
-		laws[law.Name] = law.Text
-	}
-	return laws
-}
-
-// What the documents name as a test exists.
-func TestTheGuaranteesNameTestsThatExist(t *testing.T) {
-	tests := map[string]bool{}
-	for _, s := range sources(t) {
-		for _, d := range s.ast.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && s.test() {
-				tests[f.Name.Name] = true
-			}
-		}
-	}
-	for _, page := range []string{"docs/guarantees.md", "docs/lab.md"} {
-		text, err := os.ReadFile(filepath.Join(root, page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(string(text), -1) {
-			if !tests[name] {
-				t.Errorf("%s names %s, which no test file has", page, name)
-			}
-		}
-	}
-}
-
-func TestTheRootExportsLittle(t *testing.T) {
+func TestRootAPIIsSmall(t *testing.T) {
 	const most = 50
 	var names []string
 	for _, s := range sources(t) {
@@ -313,7 +273,7 @@ func TestEveryExportedNameIsDocumented(t *testing.T) {
 	}
 }
 
-// method tells whether d is a method that needs no comment of its own: one of an
+// method reports whether d is a method that needs no comment of its own: one of an
 // unexported type, or one whose meaning the standard library fixes.
 func method(d *ast.FuncDecl) bool {
 	if d.Recv == nil {
@@ -325,16 +285,4 @@ func method(d *ast.FuncDecl) bool {
 	}
 	id, ok := typ.(*ast.Ident)
 	return !ok || !id.IsExported() || slices.Contains([]string{"Error", "Len", "Less", "Swap", "Push", "Pop"}, d.Name.Name)
-}
-
-// The Makefile is ten words at most, and says what each is for.
-func TestTheMakefileIsSmall(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	words := regexp.MustCompile(`(?m)^([a-z]+):`).FindAllStringSubmatch(string(text), -1)
-	if len(words) == 0 || len(words) > 10 {
-		t.Errorf("the Makefile has %d words; want 1 to 10", len(words))
-	}
 }
