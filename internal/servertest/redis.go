@@ -34,25 +34,25 @@ func SharedRedis(tb TB) *Redis {
 // URL is redis://127.0.0.1:PORT.
 func (r *Redis) URL() string { return "redis://" + r.Addr() }
 
-// FewRights makes the user that docs/operating.md describes, by the line that stands there. The
-// test fails when that user is refused anything.
+// FewRights creates a user from the ACL rule in docs/backends/redis.md. The test fails if Redis
+// denies that user anything.
 func (r *Redis) FewRights(tb TB) (user, password string) {
 	tb.Helper()
 	_, here, _, _ := runtime.Caller(0)
-	page, err := os.ReadFile(filepath.Join(filepath.Dir(here), "..", "..", "docs", "operating.md"))
+	page, err := os.ReadFile(filepath.Join(filepath.Dir(here), "..", "..", "docs", "backends", "redis.md"))
 	if err != nil {
 		tb.Fatal(err)
 	}
 	line := regexp.MustCompile(`(?m)^ *(ACL SETUSER NAME on >PASSWORD .*)$`).FindSubmatch(page)
 	if line == nil {
-		tb.Fatal("docs/operating.md has no line that begins with ACL SETUSER NAME on >PASSWORD")
+		tb.Fatal("docs/backends/redis.md has no line that begins with ACL SETUSER NAME on >PASSWORD")
 	}
 	r.Command(tb, strings.Fields(string(line[1]))...)
 	tb.Cleanup(func() {
 		refusals, _ := r.Command(tb, "ACL", "LOG").([]any)
 		for _, refusal := range refusals {
-			if what := fields(refusal); what["object"] != "client|setinfo" { // libraries do without it, and Redis 7.0 does not know it
-				tb.Errorf("the user of docs/operating.md was refused %q (%s)", what["object"], what["reason"])
+			if what := fields(refusal); what["object"] != "client|setinfo" { // optional for clients, and unknown to Redis 7.0
+				tb.Errorf("the user of docs/backends/redis.md was refused %q (%s)", what["object"], what["reason"])
 			}
 		}
 	})
