@@ -64,6 +64,7 @@ require (
 	github.com/ncruces/go-strftime v1.1.0 // indirect
 	github.com/pitonlock/piton/consul v0.0.0
 	github.com/pitonlock/piton/etcd v0.0.0
+	github.com/pitonlock/piton/lab v0.0.0
 	github.com/pitonlock/piton/mysql v0.0.0
 	github.com/pitonlock/piton/postgres v0.0.0
 	github.com/pitonlock/piton/redis v0.0.0
@@ -96,3 +97,5 @@ replace github.com/pitonlock/piton/postgres => ../../postgres
 replace github.com/pitonlock/piton/vet => ../../vet
 
 replace github.com/pitonlock/piton/mysql => ../../mysql
+
+replace github.com/pitonlock/piton/lab => ../../lab

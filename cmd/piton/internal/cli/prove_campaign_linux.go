@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab/fault"
+	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/lab"
+	"github.com/pitonlock/piton/lab/fault"
 )
 
 const (

@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
-	"github.com/pitonlock/piton/cmd/piton/internal/backend"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab/fault"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab/site"
+	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/internal/redact"
+	"github.com/pitonlock/piton/lab"
+	"github.com/pitonlock/piton/lab/fault"
+	"github.com/pitonlock/piton/lab/site"
 )
 
 // maxRounds keeps a slip of the keyboard from running for days.
@@ -181,7 +182,7 @@ func (c *proveCmd) replay() string {
 		add("--duration", c.Duration.String())
 	}
 	add("--report", c.Report)
-	if backend.HasPassword(c.Coordinator) || backend.HasPassword(c.Storage) {
+	if redact.HasPassword(c.Coordinator) || redact.HasPassword(c.Storage) {
 		words = append(words, "# with your password for xxxxx")
 	}
 	return strings.Join(words, " ")

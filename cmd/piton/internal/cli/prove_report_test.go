@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/lab"
+	"github.com/pitonlock/piton/lab"
 )
 
 // A full disk costs the new report, in one line, and not the old one.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pitonlock/piton/cmd/piton/internal/lab"
-	"github.com/pitonlock/piton/cmd/piton/internal/lab/site"
+	"github.com/pitonlock/piton/lab"
+	"github.com/pitonlock/piton/lab/site"
 )
 
 // abreast is how many trials of a soak run at the same time. They mostly wait.
