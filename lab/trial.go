@@ -1,182 +1,188 @@
-//go:build linux
-
 package lab
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
-	"github.com/pitonlock/piton/lab/fault"
+	"github.com/pitonlock/piton/lab/internal/baseline"
+	"github.com/pitonlock/piton/lab/internal/fault"
 	"github.com/pitonlock/piton/lab/internal/history"
-	"github.com/pitonlock/piton/lab/site"
+	"github.com/pitonlock/piton/lab/internal/sys"
+	"github.com/pitonlock/piton/lab/internal/worker"
 )
 
-// Trial is one run of a workload under one protection while faults happen. It is played
-// again from its own text: nothing else is decided by chance but the timing.
-type Trial struct {
-	Coordinator, Storage string // URLs; with Servers: systems, see [site.Coordinators]
-	Servers              bool   // start them
-	Protection           Protection
-	Workload             Workload
-	Faults               fault.Plan
-	Seed                 uint64
-	Workers              int
-	Duration             time.Duration // the faults are repeated that long; 0: they come once
-	TTL                  time.Duration // of the leases; 0: [DefaultTTL]
-	// Heeds has workers look at their lease again before they write after a fault, and give
-	// up when it is lost; those who stood still themselves cannot.
-	Heeds bool
+// A trial is one round of a scenario under one protection, with its own lock and workers.
+type trial struct {
+	env        *environment
+	id         int // unique in env
+	scenario   Scenario
+	protection Protection
+	lock       string
+	ttl        time.Duration
+	clock      sys.Clock
+	outcome    outcome
 
-	// Worker and WorkerEnv are as in [Config].
-	Worker    []string
-	WorkerEnv []string
-
-	// Progress is told after each step of the plan how many there were, and how many
-	// writes; it may be nil.
-	Progress func(steps, writes int)
+	mu     sync.Mutex
+	events history.History
 }
 
-// Outcome is what a trial came to.
-type Outcome struct {
-	History  history.History
-	Findings []history.Finding
-	Problems []string // what could not be played, or proves nothing
-	TTL      time.Duration
-	Took     time.Duration
+// An outcome is what one trial showed.
+type outcome struct {
+	Counts
+	history      history.History
+	violated     bool  // the history violates a guarantee
+	inconsistent bool  // the journal contradicts the data
+	problem      error // why the scenario was not completed
+
+	// Set only by scripts.
+	pause          time.Duration // how long worker 1 was paused
+	holderRejected bool          // storage rejected the write of the rightful holder
 }
 
-// crew is a trial that runs.
-type crew struct {
-	Trial
-	lab     *laboratory
-	site    *site.Site
-	clock   history.Clock
-	lock    string
-	members []*member
-	stop    chan struct{} // closed when no section shall begin any more
-
-	mu      sync.Mutex
-	events  history.History
-	commits []commit
-	changed chan struct{} // closed and made anew with each commit
-}
-
-// commit is an accepted write, as its worker was told.
-type commit struct {
-	worker int
-	at     time.Duration
-}
-
-// Play runs the trial. An error means that it could not begin or was interrupted; the
-// outcome is what there was until then, or nil.
-func (t Trial) Play(ctx context.Context) (*Outcome, error) {
-	if t.TTL == 0 {
-		t.TTL = DefaultTTL
-	}
-	place, err := site.Open(ctx, site.Config{Coordinator: t.Coordinator, Storage: t.Storage, Servers: t.Servers, Workers: t.Workers, Plan: t.Faults})
+// runTrial starts the workers, runs the scenario and checks the history. It returns an error only
+// if it cannot prepare or read back the storage.
+func (e *environment) runTrial(ctx context.Context, s Scenario, p Protection, ttl time.Duration) (*outcome, error) {
+	id, lock, err := e.newLock()
 	if err != nil {
 		return nil, err
 	}
-	config := Config{Coordinator: place.Coordinator(0), Storage: place.Storage(0), Rounds: 1, TTL: t.TTL, Worker: t.Worker, WorkerEnv: t.WorkerEnv}
-	config.Forsaken.Coordinator, config.Forsaken.Storage = place.Throwaway(fault.Coordinator), place.Throwaway(fault.Storage)
-	l := newLaboratory(config)
-	defer l.nursery.close()
-	c := &crew{Trial: t, lab: l, site: place, clock: history.StartClock(), lock: l.prefix + "_lock", stop: make(chan struct{}), changed: make(chan struct{})}
-	l.locks = []string{c.lock}
-	o := &Outcome{}
-	began := time.Now()
-	err = l.inside(ctx, func(ctx context.Context) error {
-		c.TTL = l.TTL
-		if err := cmp.Or(l.uses(c.lock), l.store.open(ctx, c.lock, t.Workload)); err != nil {
+	if err := e.store.Insert(ctx, lock, e.config.Workload.Initial()); err != nil {
+		return nil, err
+	}
+	t := &trial{env: e, id: id, scenario: s, protection: p, lock: lock, ttl: ttl, clock: sys.StartClock()}
+	t.outcome.problem = t.run(ctx)
+
+	// An interrupted trial is checked too.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	journal, err := e.store.History(ctx, lock, t.clock)
+	if err != nil {
+		return nil, fmt.Errorf("reading the storage journal: %w", err)
+	}
+	t.outcome.check(append(t.events, journal...))
+	return &t.outcome, nil
+}
+
+// run runs the scenario. All workers have exited when it returns.
+func (t *trial) run(ctx context.Context) error {
+	var workers []*worker.Process
+	for n := 1; n <= t.env.config.Workers; n++ {
+		p, err := t.startWorker(ctx, n, 0)
+		if err != nil && ctx.Err() != nil {
+			return errInterrupted
+		}
+		if err != nil {
 			return err
 		}
-		o.Problems = c.run(ctx)
-		lines, err := c.read(ctx)
-		o.History = append(c.events, lines...).InOrder()
-		return cmp.Or(context.Cause(ctx), err) // without a server, there is no journal either
-	})
-	o.Took, o.TTL, o.Findings = time.Since(began), c.TTL, history.Check(o.History)
-	return o, errors.Join(err, place.Close())
-}
-
-// read returns what the storage tells, also after Ctrl-C.
-func (c *crew) read(ctx context.Context) (history.History, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepLimit)
-	defer cancel()
-	lines, err := c.lab.store.story(ctx, c.lock, c.clock)
-	if err != nil {
-		return nil, fmt.Errorf("reading the storage's journal: %w", err)
+		defer p.Kill()
+		workers = append(workers, p)
 	}
-	return lines, nil
-}
-
-// run lets the workers work and makes the faults. It returns what went not as planned.
-func (c *crew) run(ctx context.Context) (problems []string) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var working sync.WaitGroup
-	for n := 1; n <= c.Workers; n++ {
-		m := &member{crew: c, number: n, stands: make(chan stand)}
-		c.members = append(c.members, m)
-		working.Go(func() { m.work(ctx) })
+	if t.scenario.isScripted() {
+		return t.runScript(ctx, workers[0], workers[1])
 	}
-	if err := c.conduct(ctx); err != nil {
-		problems = append(problems, err.Error())
+	return t.runPlan(ctx, workers)
+}
+
+// check stores and checks the history h.
+func (o *outcome) check(h history.History) {
+	// Count time from the first event, to leave out the workers' startup.
+	origin := time.Duration(math.MaxInt64)
+	for _, e := range h {
+		if e.Seq == 0 { // journal entries have no time
+			origin = min(origin, e.At)
+		}
 	}
-	close(c.stop)
-	impatient := time.AfterFunc(10*c.TTL, cancel) // somebody waits for a lock that never comes
-	defer impatient.Stop()
-	working.Wait()
-	return problems
+	for i := range h {
+		h[i].At = max(0, h[i].At-origin)
+	}
+	o.history = h.Sorted()
+	findings := history.Check(o.history)
+	o.Counts = history.Count(o.history, findings)
+	o.violated = len(history.Failed(findings)) > 0
+	for _, f := range findings {
+		if f.Verdict == history.Undecided && f.Seen > 0 {
+			o.inconsistent, o.problem = true, fmt.Errorf("inconsistent history: %s", f.Reason)
+		}
+	}
 }
 
-// saw adds an event of the laboratory or of a worker.
-func (c *crew) saw(e history.Event) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.events = append(c.events, e)
+// startWorker starts worker n, which has been restarted the given number of times.
+func (t *trial) startWorker(ctx context.Context, n, restarts int) (*worker.Process, error) {
+	e := t.env
+	return worker.Start(ctx, e.config.executable, worker.Config{
+		Coordinator: e.bed.Coordinator(n),
+		Storage:     e.bed.Storage(n),
+		Prefix:      e.prefix,
+		Lock:        t.lock,
+		TTL:         t.ttl,
+		Protection:  t.protection,
+		Workload:    e.config.Workload,
+		Seed:        e.config.Seed,
+		Clock:       t.clock,
+		Number:      n,
+		Incarnation: t.id + restarts, // unique: trials that share an environment never restart
+	}, t.record)
 }
 
-// wrote notes that a write of worker n was accepted.
-func (c *crew) wrote(n int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.commits = append(c.commits, commit{n, c.clock.Now()})
-	close(c.changed)
-	c.changed = make(chan struct{})
+func (t *trial) record(e history.Event) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.events = append(t.events, e)
 }
 
-func (c *crew) written() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.commits)
+// recordFault records the start of f and returns a function that records its end. The labels
+// appear in diagrams.
+func (t *trial) recordFault(f fault.Fault, startLabel, endLabel string) (recordEnd func()) {
+	e := history.Event{
+		At: t.clock.Now(), Process: history.Lab, To: string(f.Target), Kind: history.FaultBegins,
+		Lock: t.lock, Text: startLabel, LosesData: f.LosesData(),
+	}
+	if f.Worker > 0 {
+		e.To = worker.Name(f.Worker)
+	}
+	e.Call = fmt.Sprint("fault ", t.env.faults.Add(1))
+	t.record(e)
+	return func() {
+		e.At, e.Kind, e.Text = t.clock.Now(), history.FaultEnds, endLabel
+		t.record(e)
+	}
 }
 
-// awaitCommit waits until a worker other than not has written since then, 0 for any. It
-// returns false when nobody has within the limit.
-func (c *crew) awaitCommit(ctx context.Context, since time.Duration, not int, limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
+// pause pauses p. If that catches a renewal holding SQLite's write lock, which would block all
+// other workers, it lets the renewal finish and tries again.
+func (t *trial) pause(ctx context.Context, p *worker.Process) error {
 	for {
-		c.mu.Lock()
-		changed := c.changed
-		for _, w := range c.commits {
-			if w.at > since && w.worker != not {
-				c.mu.Unlock()
-				return true
-			}
+		if err := p.Pause(); err != nil {
+			return err
 		}
-		c.mu.Unlock()
-		select {
-		case <-changed:
-		case <-timer.C:
-			return false
-		case <-ctx.Done():
-			return false
+		if !baseline.IsBlocked(ctx, t.env.baseline) {
+			return nil
 		}
+		if err := errors.Join(p.Resume(), context.Cause(ctx)); err != nil {
+			return err
+		}
+		baseline.IsBlocked(ctx, t.env.baseline) // waits for the write lock
 	}
+}
+
+// flush deletes the lock and its counter from the coordinator, and verifies that the given worker
+// no longer holds it.
+func (t *trial) flush(ctx context.Context, holder int) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if t.protection != Sealed {
+		return t.env.baseline.Delete(ctx, t.lock)
+	}
+	if err := t.env.coordinator.Purge(ctx, t.lock); err != nil {
+		return fmt.Errorf("deleting the lock: %w", err)
+	}
+	owner, err := t.env.ownerOf(ctx, t.lock)
+	if err == nil && owner == worker.Owner(holder) {
+		return errors.New("the lock is still held after it was deleted")
+	}
+	return err
 }

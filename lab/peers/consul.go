@@ -1,5 +1,3 @@
-//go:build linux
-
 package peers
 
 import (
@@ -13,8 +11,7 @@ import (
 	"github.com/pitonlock/piton/lab"
 )
 
-// openConsul locks with the defaults of api.Lock but for the session's TTL. The channel that
-// Lock returns is closed when the lock is lost. LockIndex grows with each holder.
+// openConsul uses api.Lock with its defaults, except for the session TTL. The token is LockIndex.
 func openConsul(raw, lock string, ttl time.Duration) (func(context.Context) (*lab.PeerLease, error), error) {
 	u, err := url.Parse(raw)
 	if err != nil {
@@ -38,10 +35,10 @@ func openConsul(raw, lock string, ttl time.Duration) (func(context.Context) (*la
 		}
 		pair, _, err := client.KV().Get(lock, (&api.QueryOptions{}).WithContext(ctx))
 		if err != nil || pair == nil {
-			return nil, errors.Join(fmt.Errorf("the lock's own entry: %v, %w", pair, err), l.Unlock())
+			return nil, errors.Join(fmt.Errorf("cannot read the key of lock %s", lock), err, l.Unlock())
 		}
 		return &lab.PeerLease{
-			Token: int64(pair.LockIndex), //piton:ignore 4d the number that Consul's documentation names is what is measured
+			Token: int64(pair.LockIndex), //piton:ignore 4d this measures the token Consul documents
 			Held: func(context.Context) bool {
 				select {
 				case <-lost:

@@ -1,5 +1,3 @@
-//go:build linux
-
 package peers
 
 import (
@@ -13,8 +11,8 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// openEtcd locks by a session, which renews itself and says when it is over. The revision of
-// the answer to Lock is greater than that of every earlier holder.
+// openEtcd uses concurrency.Mutex with one session per acquisition. The token is the revision of
+// the Lock response.
 func openEtcd(raw, lock string, ttl time.Duration) (func(context.Context) (*lab.PeerLease, error), error) {
 	u, err := url.Parse(raw)
 	if err != nil {

@@ -1,16 +1,11 @@
-//go:build linux
-
-// Package peers has the locks that are measured beside Piton in the same laboratory, each
-// used as its own documentation tells: its renewal, its signal of loss, and its number, which
-// the storage compares, where it has one. It is a module of its own, never released, so that
-// piton does not require their libraries.
+// Package peers adapts third-party locks to the lab, for comparison with Piton. Each is used as
+// its documentation recommends. This is a separate, unreleased module so that Piton does not
+// depend on those libraries.
 package peers
 
-import (
-	"github.com/pitonlock/piton/lab"
-)
+import "github.com/pitonlock/piton/lab"
 
-// The peers, as protections of the laboratory.
+// The protections. With the Compare variants, storage also compares the lock's token.
 const (
 	Redsync       lab.Protection = "redsync"
 	Redislock     lab.Protection = "redislock"
@@ -20,7 +15,7 @@ const (
 	ConsulCompare lab.Protection = "consul, compared"
 )
 
-// All is what a worker brings along.
+// All lists the peers to pass to lab.WorkerMain.
 var All = []lab.Peer{
 	{Name: Redsync, Open: openRedsync},
 	{Name: Redislock, Open: openRedislock},

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package peers
 
@@ -15,25 +15,15 @@ import (
 	"github.com/pitonlock/piton/internal/docpage"
 	"github.com/pitonlock/piton/internal/servertest"
 	"github.com/pitonlock/piton/lab"
-	"github.com/pitonlock/piton/lab/fault"
-	"github.com/pitonlock/piton/lab/internal/history"
 )
 
 var (
-	times = flag.Int("times", 1, "how often each fault comes")
-	write = flag.Bool("write", false, "play everything, and write the table into docs/lab.md")
+	times = flag.Int("times", 1, "how often to inject each fault")
+	write = flag.Bool("write", false, "run all combinations and update the table in docs/lab.md")
 )
 
-const workerVar = "PITON_PEERS_WORKER"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(workerVar) != "" {
-		if err := lab.Work(os.Stdin, os.Stdout, All...); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		os.Exit(0)
-	}
+	lab.WorkerMain(All...)
 	os.Exit(servertest.Main(m))
 }
 
@@ -46,25 +36,20 @@ var locks = []struct {
 	protection        lab.Protection
 }{
 	{"`SET NX PX` by hand", "redis", lab.None},
-	{"the same, with `INCR` as the number", "redis", lab.Compare},
+	{"the same, with `INCR` as the token", "redis", lab.Compare},
 	{"redsync", "redis", Redsync},
 	{"bsm/redislock", "redis", Redislock},
 	{"**Piton** on Redis", "redis", lab.Sealed},
 	{"etcd's `concurrency.Mutex`", "etcd", Etcd},
-	{"the same, with the revision as the number", "etcd", EtcdCompare},
+	{"the same, with the revision as the token", "etcd", EtcdCompare},
 	{"**Piton** on etcd", "etcd", lab.Sealed},
 	{"Consul's `api.Lock`", "consul", Consul},
-	{"the same, with `LockIndex` as the number", "consul", ConsulCompare},
+	{"the same, with `LockIndex` as the token", "consul", ConsulCompare},
 	{"**Piton** on Consul", "consul", lab.Sealed},
 }
 
-// A worker that stands still past its lease writes all the same, unless the storage refuses
-// it. With -write, the same workers also meet other faults.
-func TestPeers(t *testing.T) {
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+// A paused worker's stale write succeeds unless storage rejects it.
+func TestLongPeers(t *testing.T) {
 	cells := make([][]string, len(locks))
 	slots := make(chan struct{}, 4)
 	var group sync.WaitGroup
@@ -72,33 +57,31 @@ func TestPeers(t *testing.T) {
 		cells[i] = make([]string, len(faults))
 		for j, text := range faults {
 			if !*write && (j > 0 || l.coordinator != "redis") {
-				continue // Consul alone takes a minute to let go
+				continue // Consul alone would take a minute
 			}
-			trial := lab.Trial{
-				Coordinator: l.coordinator, Storage: "sqlite", Servers: true, Protection: l.protection, Heeds: true,
-				Workload: lab.Counter, Workers: 2, Seed: 1, Worker: []string{exe}, WorkerEnv: []string{workerVar + "=1"},
+			c := lab.Config{
+				Coordinator: l.coordinator, Storage: "sqlite", Servers: true,
+				Protections: []lab.Protection{l.protection}, Recheck: true,
+				Workload: lab.Counter, Workers: 2, Seed: 1,
 			}
-			plan, err := fault.Parse(strings.Repeat(text+";", *times))
+			if strings.HasPrefix(text, "failover") {
+				c.TTL = 10 * time.Second // leases normally outlast a failover
+			} else if l.protection == Consul || l.protection == ConsulCompare {
+				text += " for 40s" // longer than the lock-delay
+			}
+			scenario, err := lab.ParseScenario(strings.Repeat(text+";", *times))
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, step := range plan {
-				if l.protection == Consul || l.protection == ConsulCompare {
-					step[0].For = 40 * time.Second // longer than the lock-delay
-				}
-			}
-			trial.Faults = plan
-			if plan[0][0].Kind == fault.Failover {
-				trial.TTL = 10 * time.Second // a lease outlasts it, as usual
-			}
-			if (lab.Campaign{Trial: trial}).Plays(lab.Failure{Faults: text}) != nil {
-				cells[i][j] = "does not happen"
+			c.Scenarios = []lab.Scenario{scenario}
+			if c.Validate() != nil {
+				cells[i][j] = "n/a"
 				continue
 			}
 			group.Go(func() {
 				slots <- struct{}{}
 				defer func() { <-slots }()
-				cells[i][j] = play(t, l.name, trial)
+				cells[i][j] = measure(t, l.name, c)
 			})
 		}
 	}
@@ -106,29 +89,28 @@ func TestPeers(t *testing.T) {
 	report(t, cells)
 }
 
-// play returns what a trial came to as a cell of the table.
-func play(t *testing.T, name string, trial lab.Trial) string {
-	o, err := trial.Play(t.Context())
+// measure runs c and returns its table cell.
+func measure(t *testing.T, name string, c lab.Config) string {
+	report, err := lab.Run(t.Context(), c)
 	if err != nil {
 		t.Errorf("%s: %v", name, err)
 		return ""
 	}
-	n := (&history.Play{History: o.History, Findings: o.Findings}).Counts()
-	t.Logf("%s, %s: %+v in %v %v", name, trial.Faults, n, o.Took, o.Problems)
-	for _, p := range o.Problems {
+	r := report.Results[0]
+	for _, p := range r.Problems {
 		t.Errorf("%s: %s", name, p)
 	}
-	compares := slices.Contains([]lab.Protection{lab.Sealed, lab.Compare, EtcdCompare, ConsulCompare}, trial.Protection)
-	paused := trial.Faults[0][0].Kind == fault.Pause
+	fenced := slices.Contains([]lab.Protection{lab.Sealed, lab.Compare, EtcdCompare, ConsulCompare}, r.Protection)
+	paused := strings.HasPrefix(r.Scenario.Faults(), "pause")
 	switch {
-	case trial.Protection == lab.Sealed && n.PhantomWrites+n.LostUpdates > 0:
-		t.Errorf("%s: %+v; want no harm", name, n)
-	case paused && compares && n.RefusedWrites < *times:
-		t.Errorf("%s: %+v; want the storage to refuse each late write", name, n)
-	case paused && !compares && n.LostUpdates < *times: // whether a lease was the newer one does not always show without numbers
-		t.Errorf("%s: %+v; want each late write to do harm, since nobody refuses it", name, n)
+	case r.Protection == lab.Sealed && r.PhantomWrites+r.LostUpdates > 0:
+		t.Errorf("%s: %+v; want no damage", name, r.Counts)
+	case paused && fenced && r.RejectedWrites < *times:
+		t.Errorf("%s: %+v; want every stale write rejected", name, r.Counts)
+	case paused && !fenced && r.LostUpdates < *times: // without tokens, phantoms can go undetected
+		t.Errorf("%s: %+v; want every stale write to lose an update", name, r.Counts)
 	}
-	return fmt.Sprintf("%d / %d / %d", n.PhantomWrites, n.LostUpdates, n.RefusedWrites)
+	return fmt.Sprintf("%d / %d / %d", r.PhantomWrites, r.LostUpdates, r.RejectedWrites)
 }
 
 // report puts the table into the page.

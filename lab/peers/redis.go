@@ -1,5 +1,3 @@
-//go:build linux
-
 package peers
 
 import (
@@ -14,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// renew calls extend every third of the TTL, until it says that the lock is lost or stop is
-// called. Both libraries leave that to their users.
+// renew calls extend every TTL/3 until the lock is lost or stop is called. Both Redis libraries
+// leave renewal to the caller.
 func renew(ttl time.Duration, extend func(context.Context) (lost bool)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -40,7 +38,7 @@ func renew(ttl time.Duration, extend func(context.Context) (lost bool)) (stop fu
 	}
 }
 
-// openRedsync locks on one server, as the README does. Until says how long the lock is valid.
+// openRedsync uses redsync on a single server, and checks the lease with Mutex.Until.
 func openRedsync(url, lock string, ttl time.Duration) (func(context.Context) (*lab.PeerLease, error), error) {
 	options, err := redis.ParseURL(url)
 	if err != nil {
@@ -58,7 +56,7 @@ func openRedsync(url, lock string, ttl time.Duration) (func(context.Context) (*l
 		stop := renew(ttl, func(ctx context.Context) bool {
 			ok, err := m.ExtendContext(ctx)
 			valid := m.Until()
-			if !ok && err == nil { // another one has it
+			if !ok && err == nil { // the lock has another holder
 				valid = time.Time{}
 			}
 			until.Store(&valid)
@@ -75,7 +73,7 @@ func openRedsync(url, lock string, ttl time.Duration) (func(context.Context) (*l
 	}, nil
 }
 
-// openRedislock asks the server how long the lock is still its own, as the README does.
+// openRedislock uses bsm/redislock, and checks the lease by querying its TTL.
 func openRedislock(url, lock string, ttl time.Duration) (func(context.Context) (*lab.PeerLease, error), error) {
 	options, err := redis.ParseURL(url)
 	if err != nil {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build unix
 
 package history
 
@@ -33,8 +33,8 @@ type found struct {
 	}
 }
 
-// The page is opened as wide as a desk and as narrow as a telephone.
-func TestABrowserShowsThePage(t *testing.T) {
+// The page is opened at desktop width and at phone width.
+func TestLongReportInBrowser(t *testing.T) {
 	t.Parallel()
 	script, err := os.ReadFile("testdata/browser.js")
 	if err != nil {
@@ -85,12 +85,12 @@ func expectReadable(t *testing.T, f found) {
 	if err != nil || kind != "png" {
 		t.Fatalf("saved as %q: %s %v", f.Saved["png"].Name, kind, err)
 	}
-	colours := map[color.Color]bool{}
+	colors := map[color.Color]bool{}
 	for x := range picture.Bounds().Dx() {
-		colours[picture.At(x, picture.Bounds().Dy()/2)] = true
+		colors[picture.At(x, picture.Bounds().Dy()/2)] = true
 	}
-	if len(colours) < 5 {
-		t.Errorf("the saved picture is empty: colours %v", colours)
+	if len(colors) < 5 {
+		t.Errorf("the saved picture is empty: colors %v", colors)
 	}
 }
 
@@ -98,19 +98,19 @@ func expectReadable(t *testing.T, f found) {
 func browse(t *testing.T, url string) {
 	t.Helper()
 	browser := servertest.Program(t, "chromium", "chromium")
-	folder, err := os.MkdirTemp("", "piton-browser-")
+	dir, err := os.MkdirTemp("", "piton-browser-")
 	if err != nil {
 		t.Fatal(err)
 	}
 	args := []string{
 		"--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-		"--disable-dev-shm-usage", "--remote-debugging-port=0", "--user-data-dir=" + folder,
+		"--disable-dev-shm-usage", "--remote-debugging-port=0", "--user-data-dir=" + dir,
 	}
 	if os.Geteuid() == 0 {
 		args = append(args, "--no-sandbox")
 	}
 	command := exec.CommandContext(t.Context(), browser, append(args, url)...)
-	command.Env = append(os.Environ(), "TMPDIR="+folder, "HOME="+folder)
+	command.Env = append(os.Environ(), "TMPDIR="+dir, "HOME="+dir)
 	command.Cancel = func() error { return command.Process.Signal(syscall.SIGTERM) }
 	command.WaitDelay = 20 * time.Second
 	if err := command.Start(); err != nil {
@@ -118,6 +118,6 @@ func browse(t *testing.T, url string) {
 	}
 	t.Cleanup(func() {
 		_ = command.Wait() // it was told to end
-		servertest.Eventually(t, 20*time.Second, func() bool { return os.RemoveAll(folder) == nil }, "the browser's folder is removed")
+		servertest.Eventually(t, 20*time.Second, func() bool { return os.RemoveAll(dir) == nil }, "the browser's folder is removed")
 	})
 }

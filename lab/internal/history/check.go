@@ -1,9 +1,9 @@
-// Package history judges what the processes of a laboratory recorded, and draws it.
+// Package history checks the events of a lab run against Piton's guarantees and renders them as
+// sequence diagrams.
 //
-// Workers record what they ask and are told, in time; storages keep a journal, in the
-// transaction of each write, which has what was accepted, in its true order. [Check] puts
-// both together. It trusts no worker's word for what a storage did, and no clock for what a
-// journal tells.
+// Workers record their requests and responses. Storage appends to a journal in the transaction
+// of each write. [Check] combines the two, and takes only the journal as evidence of which
+// writes committed and in what order.
 package history
 
 import (
@@ -15,97 +15,97 @@ import (
 // History is what all processes recorded, in any order.
 type History []Event
 
-// A Verdict is the answer to the question whether a law was kept.
+// A Verdict says whether a guarantee held.
 type Verdict string
 
 // The verdicts.
 const (
 	Holds     Verdict = "holds"
 	Violated  Verdict = "violated"
-	Undecided Verdict = "unknown" // the history does not show it
+	Undecided Verdict = "unknown" // the history has no evidence either way
 )
 
-// A Finding is what a history says about one law.
+// A Finding is the result of checking one guarantee.
 type Finding struct {
-	Law     string  `json:"law"`
-	Verdict Verdict `json:"verdict"`
-	Reason  string  `json:"reason,omitempty"` // why it is unknown; one sentence without a full stop
-	Seen    int     `json:"seen"`             // how often the law could have been violated
-	Found   []Found `json:"found,omitempty"`  // each violation, by time
+	Guarantee  string      `json:"law"`
+	Verdict    Verdict     `json:"verdict"`
+	Reason     string      `json:"reason,omitempty"` // why the verdict is Undecided
+	Seen       int         `json:"seen"`             // number of cases checked
+	Violations []Violation `json:"found,omitempty"`  // in time order
 }
 
-// MarshalJSON has the first violations, and how many there are.
+// MarshalJSON encodes the first three violations and the total count.
 func (f Finding) MarshalJSON() ([]byte, error) {
-	type plain Finding
+	type fields Finding
 	all := struct {
-		plain
+		fields
 		Count int `json:"count,omitempty"`
-	}{plain(f), len(f.Found)}
-	all.Found = f.Found[:min(len(f.Found), 3)]
+	}{fields(f), len(f.Violations)}
+	all.Violations = f.Violations[:min(len(f.Violations), 3)]
 	return json.Marshal(all)
 }
 
-// Found is one violation.
-type Found struct {
-	What    string  `json:"what"`    // one sentence without a full stop
-	Excerpt History `json:"excerpt"` // the fewest events that show it, by time
+// A Violation is one breach of a guarantee.
+type Violation struct {
+	Description string  `json:"what"`    // one sentence without a period
+	Excerpt     History `json:"excerpt"` // the minimal events that show it, in time order
 
-	call string // that did it
+	call string // ID of the offending call
 }
 
-// Check judges h by each of [Laws]. What is violated stays so whatever else is missing; what
-// holds has been looked at at least once.
+// Check returns one finding for each of [Guarantees]. A violation is reported even if the history
+// is incomplete. A guarantee holds only if the history exercised it at least once.
 func Check(h History) []Finding {
-	all := stories(h.InOrder())
-	odd := h.odd()
+	all := splitByLock(h.Sorted())
+	malformed := h.malformed()
 	var findings []Finding
-	for _, law := range Laws {
-		f := Finding{Law: law.Name, Verdict: Holds}
+	for _, guarantee := range Guarantees {
+		f := Finding{Guarantee: guarantee.Name, Verdict: Holds}
 		for _, s := range all {
-			law.judge(s, &f)
-			if s.doubt != "" && law.journal {
-				f.Verdict, f.Reason = Undecided, s.doubt
+			guarantee.check(s, &f)
+			if s.inconsistency != "" && guarantee.usesJournal {
+				f.Verdict, f.Reason = Undecided, s.inconsistency
 			}
 		}
-		if odd != "" {
-			f.Verdict, f.Reason = Undecided, odd
+		if malformed != "" {
+			f.Verdict, f.Reason = Undecided, malformed
 		}
 		switch {
-		case len(f.Found) > 0:
+		case len(f.Violations) > 0:
 			f.Verdict, f.Reason = Violated, ""
-			slices.SortStableFunc(f.Found, func(a, b Found) int { return byTime(a.last(), b.last()) })
+			slices.SortStableFunc(f.Violations, func(a, b Violation) int { return byTime(a.last(), b.last()) })
 		case f.Verdict == Holds && f.Seen == 0:
-			f.Verdict, f.Reason = Undecided, law.missing
+			f.Verdict, f.Reason = Undecided, guarantee.untested
 		}
 		findings = append(findings, f)
 	}
 	return findings
 }
 
-func (f Found) last() Event { return f.Excerpt[len(f.Excerpt)-1] }
+func (f Violation) last() Event { return f.Excerpt[len(f.Excerpt)-1] }
 
-// found adds a violation that events show, and that the last of them is.
-func (f *Finding) found(events []*Event, format string, args ...any) {
+// addViolation records a violation with events as its evidence. The last event is the offender.
+func (f *Finding) addViolation(events []*Event, format string, args ...any) {
 	var excerpt History
 	for i, e := range events {
 		if !slices.Contains(events[:i], e) {
 			excerpt = append(excerpt, *e)
 		}
 	}
-	f.Found = append(f.Found, Found{fmt.Sprintf(format, args...), excerpt.InOrder(), events[len(events)-1].Call})
+	f.Violations = append(f.Violations, Violation{fmt.Sprintf(format, args...), excerpt.Sorted(), events[len(events)-1].Call})
 }
 
-// odd names an event that nobody can judge; "" if there is none.
-func (h History) odd() string {
-	asked := map[string]bool{}
+// malformed describes the first event that cannot be checked, or returns "" if all are valid.
+func (h History) malformed() string {
+	seen := map[string]bool{}
 	for _, e := range h {
 		switch e.Kind {
 		case Acquire, Renew, Release, Seal, Read, Write, FaultBegins:
-			if asked[e.Call] {
+			if seen[e.Call] {
 				return fmt.Sprintf("%s recorded two calls with the id %q", e.Process, e.Call)
 			}
-			asked[e.Call] = true
-		case Grant, Done, Refused, Unknown, Lease, Held, Lost, Ends, Commit, FaultEnds:
+			seen[e.Call] = true
+		case Grant, Done, Rejected, Unknown, Lease, Held, Lost, WorkEnds, Commit, FaultEnds:
 		default:
 			return fmt.Sprintf("%s recorded an event of the unknown kind %q", e.Process, e.Kind)
 		}

@@ -1,92 +1,128 @@
 package history
 
-import "time"
+import (
+	"fmt"
+	"strings"
+	"time"
+)
 
-// An Event is one thing that one process of a laboratory did or saw. It is one line of JSON.
+// An Event is something that one process did or observed.
 //
-// What takes time is two events: the call, recorded before anything is sent, and its answer
-// with the same Call and Process. A call without an answer is that of a process that died,
-// or still waits.
+// A call is two events with the same Call and Process: a request and its response. The response
+// is missing if the process died or was still waiting.
 type Event struct {
-	// At is the time since the laboratory began, on the one clock of all processes ([Clock]):
-	// of a call before it was sent, of an answer after it came, of [Held] before the worker
-	// looked. What happened at an earlier At did happen earlier, then.
+	// At is the time since the trial started, on a clock that all processes share. It is read
+	// before a request is sent or a lease is checked, and after a response arrives.
 	At      time.Duration `json:"at"`
-	Process string        `json:"process"`        // who did it: "worker 1", [Storage] for its journal, [Lab]
-	To      string        `json:"to,omitempty"`   // whom a call asks or a fault hits: [Coordinator], [Storage], "storage 2", "worker 1"
-	Call    string        `json:"call,omitempty"` // an id of its own pairs a call, its answer and its line in the journal; a fault's beginning and end
+	Process string        `json:"process"`        // "worker 1", [Storage] or [Lab]
+	To      string        `json:"to,omitempty"`   // target of a request or fault
+	Call    string        `json:"call,omitempty"` // ID shared by the events of a call or fault
 	Kind    Kind          `json:"kind"`
 
-	Lock   string `json:"lock,omitempty"`   // "" with faults that may disturb every lock
-	Holder string `json:"holder,omitempty"` // the random id of one acquisition: with all that is done under its lease
-	Token  int64  `json:"token,omitempty"`  // 0 where there are none
+	Lock   string `json:"lock,omitempty"`   // empty for a fault that affects every lock
+	Holder string `json:"holder,omitempty"` // random ID of one acquisition
+	Token  int64  `json:"token,omitempty"`  // 0 if the lock has no tokens
 
-	Values []Value `json:"values,omitempty"` // with a Read's Done, a Write and a Commit
-	Text   string  `json:"text,omitempty"`   // why it was refused, unknown or lost; of a fault the words that make it
+	Values []Value `json:"values,omitempty"` // set on Write, Commit and the response to Read
+	Text   string  `json:"text,omitempty"`   // error message, or description of a fault
 
-	// Seq is the line's number in the storage's journal, from 1, in the order in which the
-	// storage took them. 0: not from there. Lines of the journal need no At.
+	// Seq is the position in the storage journal, starting at 1, or 0 for other events.
+	// Journal entries need no At.
 	Seq int64 `json:"seq,omitempty"`
-	// Forgets is set with faults after which whom they hit may not know any more what it had
-	// acknowledged (a flush, a failover, a clock that is set): the promises of coordinators
-	// end there, those of storages not.
-	Forgets bool `json:"forgets,omitempty"`
+	// LosesData marks a fault that can make its target lose acknowledged state, such as a flush,
+	// a failover or a clock jump.
+	LosesData bool `json:"forgets,omitempty"`
 }
 
-// A Value is the state of one entry of the storage: a counter, an account, a list. States
-// are compared, never computed with: the same is written the same way.
+// String formats e as one line of an event log.
+func (e Event) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%12.3f ms  %-11s %-13s", float64(e.At.Microseconds())/1000, e.Process, e.Kind)
+	field := func(name string, value any) {
+		if value != "" && value != int64(0) {
+			fmt.Fprintf(&b, " %s %v,", name, value)
+		}
+	}
+	field("to", e.To)
+	field("lock", e.Lock)
+	field("token", e.Token)
+	field("holder", e.Holder)
+	field("call", e.Call)
+	field("seq", e.Seq)
+	for _, v := range e.Values {
+		if v.Was != "" {
+			field(v.Key, v.Was+" -> "+v.Is)
+		} else {
+			field(v.Key, v.Is)
+		}
+	}
+	return strings.TrimRight(strings.TrimSuffix(b.String(), ",")+" "+e.Text, " ")
+}
+
+// A Value is the state of one key in storage. The checker compares states as opaque strings.
 type Value struct {
 	Key string `json:"key"`
-	// Was is, with a [Write], the state that the worker had read and computed from; with a
-	// [Commit], the one that the storage really replaced.
+	// Was is the state that the worker had read, in a [Write], or the state that storage
+	// actually replaced, in a [Commit].
 	Was string `json:"was,omitempty"`
 	Is  string `json:"is"`
 }
 
-// The processes that every laboratory has. What [Lab] reads, it reads when nobody writes any more. Workers are named as it likes.
+// Names of the processes other than workers.
 const (
 	Coordinator = "coordinator"
 	Storage     = "storage"
-	Lab         = "lab"
+	Lab         = "lab" // injects faults, and reads the final state after all writes
 )
 
-// A Kind is what an [Event] tells.
+// A Kind is the type of an [Event].
 type Kind string
 
-// Calls, which have a To and a Call.
+// Requests. They set To and Call.
 const (
-	Acquire Kind = "acquire" // one attempt; those that were refused may be left out
-	Renew   Kind = "renew"   // may be left out
-	Release Kind = "release" // at the coordinator
+	Acquire Kind = "acquire" // failed attempts may be omitted
+	Renew   Kind = "renew"   // may be omitted
+	Release Kind = "release"
 	Seal    Kind = "seal"
 	Read    Kind = "read"
-	Write   Kind = "write" // all Values in one step, or none
+	Write   Kind = "write" // writes all Values atomically
 )
 
-// Answers, each to the Call that they name.
+// Responses.
 const (
-	Grant   Kind = "grant"   // to Acquire, with Holder and Token; storages are not sealed yet
-	Done    Kind = "done"    // to any other
-	Refused Kind = "refused" // it was not done, and will not be
-	Unknown Kind = "unknown" // it may have been done, or be done later
+	Grant    Kind = "grant"   // Acquire succeeded; storage is not sealed yet
+	Done     Kind = "done"    // any other request succeeded
+	Rejected Kind = "refused" // the request did not and will not take effect
+	Unknown  Kind = "unknown" // the request may have taken effect, or still may
 )
 
-// What a worker tells of its lease.
+// A worker's view of its lease.
 const (
-	Lease Kind = "lease"         // it is handed out: the work begins
-	Held  Kind = "believes-held" // the worker looked, and trusted it
-	Lost  Kind = "lost"          // the worker was told that it is lost
-	Ends  Kind = "work-ends"     // the work has returned
+	Lease    Kind = "lease"         // work starts; also journaled, before the first read
+	Held     Kind = "believes-held" // the worker checked its lease and found it valid
+	Lost     Kind = "lost"          // the worker was notified that it lost the lease
+	WorkEnds Kind = "work-ends"     // the work returned
 )
 
-// Lines of the storage's journal have the Process [Storage] and a Seq. One is written with
-// the kind [Lease] after a lease was handed out and before its first read.
-const (
-	Commit Kind = "commit" // a write that was accepted, in its transaction; Call is that of the Write
-)
+// Commit is the journal entry of an accepted write. It has the Call of that [Write].
+const Commit Kind = "commit"
 
-// Faults, of the process [Lab]. One that takes no time has an end all the same.
+// Faults. An instantaneous fault also has both events.
 const (
 	FaultBegins Kind = "fault-begins"
 	FaultEnds   Kind = "fault-ends"
 )
+
+// IsRequest reports whether k starts a call.
+func (k Kind) IsRequest() bool {
+	switch k {
+	case Acquire, Renew, Release, Seal, Read, Write:
+		return true
+	}
+	return false
+}
+
+func (k Kind) isFault() bool { return k == FaultBegins || k == FaultEnds }
+
+// isWork reports whether k belongs to the critical section.
+func (k Kind) isWork() bool { return k == Read || k == Write || k == Held || k == WorkEnds }

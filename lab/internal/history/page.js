@@ -8,13 +8,13 @@ document.addEventListener("click", async event => {
   if (button.matches("[data-copy]")) {
     const code = button.previousElementSibling;
     getSelection().selectAllChildren(code);
-    // Without a clipboard, as in a page from a file in some browsers, the selection can be copied.
+    // Some browsers deny clipboard access to local files. The user can still copy the selection.
     try { await navigator.clipboard.writeText(code.textContent); button.textContent = "Copied"; } catch { button.textContent = "Selected"; }
   }
   if (button.matches("[data-save]")) save(button.closest("article"), button.dataset.save);
 });
 
-// save writes the drawing that is shown to a file: with its style, in the colours of the page.
+// save downloads the visible diagram with its style sheet embedded.
 async function save(article, type) {
   const svg = article.querySelector(".figure:not([hidden]) svg").cloneNode(true);
   const style = document.createElementNS(svg.namespaceURI, "style");

@@ -11,8 +11,8 @@ import (
 
 var seeds = flag.Uint64("seeds", 60, "how many random histories to judge under each protection")
 
-// A change is an operation for porcupine: what was read and written, as one step. It may
-// take effect at any moment between the call of the read and the answer to the write.
+// A change is a read-modify-write as one porcupine operation. It may take effect at any time
+// between the read request and the write response.
 type change struct {
 	holder string
 	key    string // the first that it changes
@@ -41,18 +41,18 @@ var register = porcupine.Model{
 	Equal: func(a, b any) bool { return maps.Equal(a.(map[string]string), b.(map[string]string)) },
 }
 
-// operations turns what workers recorded, without any journal, into what porcupine judges.
+// operations converts the workers' events, ignoring the journal, to porcupine operations.
 func operations(h History, key string) (ops []porcupine.Operation) {
 	read := map[string]Event{} // the last call of each worker
-	asked := map[string]Event{}
+	request := map[string]Event{}
 	for _, e := range h {
 		switch {
 		case e.Kind == Read:
 			read[e.Process] = e
 		case e.Kind == Write && e.Values[0].Key == key:
-			asked[e.Call] = e
-		case (e.Kind == Done || e.Kind == Unknown) && asked[e.Call].Kind == Write:
-			w := asked[e.Call]
+			request[e.Call] = e
+		case (e.Kind == Done || e.Kind == Unknown) && request[e.Call].Kind == Write:
+			w := request[e.Call]
 			op := porcupine.Operation{Input: change{w.Holder, key}, Call: int64(read[w.Process].At), Output: w.Values, Return: int64(e.At)}
 			if e.Kind == Unknown { // whenever it happened, or never: nothing follows from it
 				op.Output, op.Return = []Value(nil), math.MaxInt64
@@ -63,15 +63,15 @@ func operations(h History, key string) (ops []porcupine.Operation) {
 	return ops
 }
 
-// verdict is that on one law.
-func verdict(t *testing.T, findings []Finding, law string) Finding {
+// verdict returns the finding for one guarantee.
+func verdict(t *testing.T, findings []Finding, guarantee string) Finding {
 	t.Helper()
 	for _, f := range findings {
-		if f.Law == law {
+		if f.Guarantee == guarantee {
 			return f
 		}
 	}
-	t.Fatalf("there is no law %s", law)
+	t.Fatalf("no finding for %s", guarantee)
 	return Finding{}
 }
 
@@ -91,22 +91,20 @@ func only(h History, key string) (part History) {
 	return part
 }
 
-// Porcupine knows nothing of leases and journals; it looks for an order in which each
-// worker's change makes sense. There is one exactly if no update was lost.
-func TestLostUpdatesAreWhatIsNotLinearizable(t *testing.T) {
+// Porcupine is an independent oracle: a history is linearizable exactly if no update was lost.
+func TestCheckerAgreesWithPorcupine(t *testing.T) {
 	judged := map[string]int{}
 	for seed := range *seeds {
 		for _, rules := range []protection{nothing, compare, sealing} {
-			m := play(seed, rules, seed%2 == 1, 12)
+			m := simulate(seed, rules, seed%2 == 1, 12)
 			for _, key := range []string{"counter", "list", "a"} {
 				found := verdict(t, Check(only(m.h, key)), "NoLostUpdate")
 				linear := porcupine.CheckOperations(register, operations(m.h, key))
 				judged[string(found.Verdict)]++
-				// With answers that were lost, or money that goes back and forth, an update may be
-				// lost although some order explains what the workers were told.
+				// Lost responses, or transfers that cancel out, can hide a lost update from porcupine.
 				excused := m.unanswered > 0 || key == "a"
 				if linear && found.Verdict == Violated && !excused || !linear && found.Verdict != Violated {
-					t.Errorf("seed %d, protection %d, %s: porcupine says linearizable %v, the checker %s: %+v", seed, rules, key, linear, found.Verdict, found.Found)
+					t.Errorf("seed %d, protection %d, %s: porcupine says linearizable %v, the checker %s: %+v", seed, rules, key, linear, found.Verdict, found.Violations)
 				}
 			}
 		}
@@ -117,14 +115,13 @@ func TestLostUpdatesAreWhatIsNotLinearizable(t *testing.T) {
 	}
 }
 
-// What the model knows to have happened is what the checker finds, and nothing else.
-func TestTheCheckerFindsWhatHappened(t *testing.T) {
+func TestCheckerAgreesWithModel(t *testing.T) {
 	phantoms, found := 0, 0
 	for seed := range *seeds {
 		for _, rules := range []protection{nothing, compare, sealing} {
-			m := play(seed, rules, seed%2 == 1, 12)
+			m := simulate(seed, rules, seed%2 == 1, 12)
 			findings := Check(m.h)
-			n := len(verdict(t, findings, "StorageDecides").Found)
+			n := len(verdict(t, findings, "StorageDecides").Violations)
 			if n > m.phantoms {
 				t.Errorf("seed %d, protection %d: %d phantom writes, and the checker finds %d", seed, rules, m.phantoms, n)
 			}
@@ -134,7 +131,7 @@ func TestTheCheckerFindsWhatHappened(t *testing.T) {
 			}
 			for _, f := range findings {
 				if f.Verdict == Violated {
-					t.Errorf("seed %d: %s is violated although the storage was sealed: %+v", seed, f.Law, f.Found[0])
+					t.Errorf("seed %d: %s is violated although the storage was sealed: %+v", seed, f.Guarantee, f.Violations[0])
 				}
 			}
 		}

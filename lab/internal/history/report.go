@@ -2,146 +2,100 @@ package history
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 	"slices"
-	"strings"
 )
 
-// A Report is what a laboratory shows: as a page, as drawings and in a terminal.
+// A Report is the content of an HTML or SVG report.
 type Report struct {
-	Verdict Verdict  // Holds is good news
-	Word    string   // the verdict as it is printed: "protected"
-	Reason  string   // one sentence without a full stop
-	Replay  string   // the command that does the same again, without passwords
-	Facts   []string // what it ran on: "coordinator redis://cache", "leases of 1 s"
-	Plays   []*Play
+	Verdict  Verdict  // selects the color of the headline
+	Headline string   // such as "protected"
+	Reason   string   // one sentence without a period
+	Replay   string   // command that repeats the run, without passwords
+	Facts    []string // the setup, such as "coordinator redis://cache"
+	Runs     []*Run
 }
 
-// A Play is what one scenario came to under one protection. Each lock of its history is a
-// round of it, or one of many that its workers used side by side.
-type Play struct {
-	Scenario, Story   string // its name, and in a sentence what happens
-	Protection, Means string // its name, and in half a sentence what it consists of
-	History           History
-	Findings          []Finding // of [Check] on History
-	Problems          []string  // what could not be played
+// A Run is the checked history of one scenario under one protection. Each round has its own lock.
+type Run struct {
+	Scenario, ScenarioText     string
+	Protection, ProtectionText string
+	History                    History
+	Findings                   []Finding // the result of [Check]
+	Problems                   []string  // why the run is incomplete
 }
 
-// Counts are what went wrong, and what was kept from going wrong.
+// Counts summarizes the writes in a history.
 type Counts struct {
-	Locks         int `json:"locks"`
-	Writes        int `json:"writes"`         // that were accepted
-	PhantomWrites int `json:"phantom_writes"` // of them from holders who had been followed
-	LostUpdates   int `json:"lost_updates"`   // that another write replaced unread, or that are not there
-	RefusedWrites int `json:"refused_writes"`
+	Locks          int `json:"locks"`
+	Writes         int `json:"writes"`         // accepted by storage
+	PhantomWrites  int `json:"phantom_writes"` // accepted from a holder that had a successor
+	LostUpdates    int `json:"lost_updates"`   // overwritten unread, or acknowledged but missing
+	RejectedWrites int `json:"refused_writes"`
 }
 
-// Counts counts.
-func (p *Play) Counts() Counts {
+// Count summarizes h. The findings must be those of Check(h).
+func Count(h History, findings []Finding) Counts {
 	var c Counts
 	locks := map[string]bool{}
 	writes := map[string]bool{}
-	for _, e := range p.History {
+	for _, e := range h {
 		if e.Lock != "" {
 			locks[e.Lock] = true
 		}
 		writes[e.Call] = writes[e.Call] || e.Kind == Write
 	}
-	for _, e := range p.History {
+	for _, e := range h {
 		switch {
 		case e.Kind == Commit:
 			c.Writes++
-		case e.Kind == Refused && writes[e.Call]:
-			c.RefusedWrites++
+		case e.Kind == Rejected && writes[e.Call]:
+			c.RejectedWrites++
 		}
 	}
 	c.Locks = len(locks)
-	for _, f := range p.Findings {
-		switch f.Law {
+	for _, f := range findings {
+		switch f.Guarantee {
 		case "StorageDecides":
-			c.PhantomWrites = len(f.Found)
+			c.PhantomWrites = len(f.Violations)
 		case "NoLostUpdate":
-			c.LostUpdates = len(f.Found)
+			c.LostUpdates = len(f.Violations)
 		}
 	}
 	return c
 }
 
-// Worst is the verdict on all laws together.
-func (p *Play) Worst() Verdict {
-	all := Holds
-	for _, f := range p.Findings {
-		if f.Verdict == Violated || all == Holds {
-			all = f.Verdict
-		}
-	}
-	return all
+// Failed returns the findings whose verdict is [Violated].
+func Failed(findings []Finding) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Verdict != Violated })
 }
 
-// Broken is the first law that was broken, "" if none was.
-func (p *Play) Broken() string {
-	for _, f := range p.Findings {
-		if f.Verdict == Violated {
-			return f.Law
-		}
-	}
-	return ""
-}
-
-// locks are those of p in the order in which they are shown: where most went wrong first.
-func (p *Play) locks() []string {
-	wrong := map[string]int{}
+// locks returns the locks of r, those with the most violations first.
+func (r *Run) locks() []string {
+	violations := map[string]int{}
 	var locks []string
-	for _, e := range p.History {
-		if _, known := wrong[e.Lock]; !known && e.Lock != "" {
-			wrong[e.Lock] = 0
+	for _, e := range r.History {
+		if _, known := violations[e.Lock]; !known && e.Lock != "" {
+			violations[e.Lock] = 0
 			locks = append(locks, e.Lock)
 		}
 	}
-	for _, f := range p.Findings {
-		for _, found := range f.Found {
-			wrong[found.last().Lock]++
+	for _, f := range r.Findings {
+		for _, v := range f.Violations {
+			violations[v.last().Lock]++
 		}
 	}
-	slices.SortStableFunc(locks, func(a, b string) int { return cmp.Compare(wrong[b], wrong[a]) })
+	slices.SortStableFunc(locks, func(a, b string) int { return cmp.Compare(violations[b], violations[a]) })
 	return locks
 }
 
-// Title names p in a line.
-func (p *Play) Title() string {
-	return strings.Trim(p.Scenario+" / "+p.Protection, " /")
-}
+// Title returns the scenario and protection, as in "phantom / none".
+func (r *Run) Title() string { return r.Scenario + " / " + r.Protection }
 
-// Text draws the lock of p that has most to show for a terminal, at most [Width] columns wide.
-func (p *Play) Text(out io.Writer, colour bool) {
-	fmt.Fprintf(out, "\n%s\n", painted(p.Title(), "1", colour))
-	for _, line := range []string{p.Story, p.Means} {
-		if line != "" {
-			fmt.Fprintln(out, line)
-		}
-	}
-	for _, problem := range p.Problems {
-		fmt.Fprintf(out, "not played: %s\n", problem)
-	}
-	locks := p.locks()
+// mainDiagram returns the diagram of the lock with the most violations, or nil if r is empty.
+func (r *Run) mainDiagram() *diagram {
+	locks := r.locks()
 	if len(locks) == 0 {
-		return
+		return nil
 	}
-	fmt.Fprintln(out)
-	scenes(p.History, p.Findings)[locks[0]].fold().text(out, colour)
-	for _, f := range p.Findings {
-		if f.Verdict == Violated {
-			for _, line := range wrapped(fmt.Sprintf("✗ %s: %s", f.Law, f.Found[0].What), Width-timeColumns) {
-				fmt.Fprintf(out, "%*s%s\n", timeColumns, "", painted(line, "31", colour))
-			}
-		}
-	}
-}
-
-func painted(s, colour string, yes bool) string {
-	if !yes || colour == "" {
-		return s
-	}
-	return "\x1b[" + colour + "m" + s + "\x1b[0m"
+	return buildDiagrams(r.History, r.Findings)[locks[0]].fold()
 }

@@ -12,15 +12,15 @@ import (
 	"unicode/utf8"
 )
 
-// sample is a report with everything in it: short plays, long ones, harm and refusals.
+// sample returns a report with short and long runs, violations and rejections.
 func sample() *Report {
 	r := &Report{
-		Verdict: Holds, Word: "protected", Reason: "Piton (sealed) refused each late write; without it the same pauses lost updates",
+		Verdict: Holds, Headline: "protected", Reason: "Piton (sealed) refused each late write; without it the same pauses lost updates",
 		Replay: "piton prove --coordinator redis://localhost:6379 --storage postgres://app@localhost/test --rounds 3",
 		Facts:  []string{"coordinator redis://localhost:6379", "storage postgres://app@localhost/test", "leases of 1 s"},
 	}
-	add := func(scenario, story, protection, means string, h History) {
-		r.Plays = append(r.Plays, &Play{Scenario: scenario, Story: story, Protection: protection, Means: means, History: h, Findings: Check(h)})
+	add := func(scenario, description, protection, means string, h History) {
+		r.Runs = append(r.Runs, &Run{Scenario: scenario, ScenarioText: description, Protection: protection, ProtectionText: means, History: h, Findings: Check(h)})
 	}
 	two := phantom(nothing)
 	for _, e := range phantom(nothing) { // the same under another lock
@@ -30,8 +30,8 @@ func sample() *Report {
 	add("phantom", "Worker 1 is paused between its check and its write; worker 2 does its work meanwhile.", "none", "SET NX PX, and a look at the clock before the write", two)
 	add("phantom", "", "compare", "a counter as token, and WHERE last_fencing_token < token", verbose(phantom(compare)))
 	add("phantom", "", "sealed", "Piton: the storage is sealed before the lease is used", phantom(sealing))
-	add("crowd", "Four workers share a counter, a list and two accounts, and stand still now and then.", "none", "", play(3, nothing, true, 900).h)
-	add("crowd", "", "sealed", "Piton", play(3, sealing, true, 900).h)
+	add("crowd", "Four workers share a counter, a list and two accounts, and stand still now and then.", "none", "", simulate(3, nothing, true, 900).h)
+	add("crowd", "", "sealed", "Piton", simulate(3, sealing, true, 900).h)
 	return r
 }
 
@@ -46,39 +46,39 @@ func verbose(h History) History {
 	return h
 }
 
-// phantom is the best-known accident: worker 1 is frozen between its check and its write.
+// phantom returns a history in which worker 1 is paused between its check and its write.
 func phantom(rules protection) History {
 	a := Event{Process: "worker 1", Holder: "a"}
 	b := Event{Process: "worker 2", Holder: "b"}
 	if rules != nothing {
 		a.Token, b.Token = 1764590000123, 1764590001139
 	}
-	p := &pen{}
+	p := &recorder{}
 	begin := func(e Event) {
 		p.call(e, Acquire, Coordinator, Grant)
 		if rules == sealing {
 			p.call(e, Seal, Storage, Done)
 		}
-		p.tell(e, Lease)
+		p.add(e, Lease)
 		p.call(e, Read, Storage, Done, Value{Key: "balance", Is: "1000"})
-		p.tell(e, Held)
+		p.add(e, Held)
 	}
 	begin(a)
-	p.tell(Event{Process: Lab, To: "worker 1", Call: "1", Text: "pause worker 1 for 1s"}, FaultBegins)
+	p.add(Event{Process: Lab, To: "worker 1", Call: "1", Text: "pause worker 1 for 1s"}, FaultBegins)
 	begin(b)
 	p.call(b, Write, Storage, Done, Value{"balance", "1000", "1025"})
-	p.tell(b, Ends)
+	p.add(b, WorkEnds)
 	p.call(b, Release, Coordinator, Done)
 	n := len(p.h)
-	p.tell(Event{Process: Lab, To: "worker 1", Call: "1"}, FaultEnds)
+	p.add(Event{Process: Lab, To: "worker 1", Call: "1"}, FaultEnds)
 	if rules == nothing {
 		p.call(a, Write, Storage, Done, Value{"balance", "1000", "1100"})
 		p.h.find(Commit, "a", 0).Values = []Value{{"balance", "1025", "1100"}}
 	} else {
-		p.call(a, Write, Storage, Refused, Value{"balance", "1000", "1100"})
-		p.tell(a, Lost)
+		p.call(a, Write, Storage, Rejected, Value{"balance", "1000", "1100"})
+		p.add(a, Lost)
 	}
-	p.tell(a, Ends)
+	p.add(a, WorkEnds)
 	p.call(a, Release, Coordinator, Done)
 	for i := n; i < len(p.h); i++ {
 		p.h[i].At += time.Second
@@ -95,14 +95,14 @@ func page(t *testing.T, r *Report) string {
 	return b.String()
 }
 
-func TestThePageNeedsNoOtherFile(t *testing.T) {
+func TestHTMLIsSelfContained(t *testing.T) {
 	text := page(t, sample())
 	for _, foreign := range []string{"src=", "@import", "url(", "ZgotmplZ", "<no value>"} {
 		if strings.Contains(text, foreign) {
 			t.Errorf("the page contains %q", foreign)
 		}
 	}
-	for _, want := range []string{"protected", "Sealed", "PHANTOM, LOST UPDATE: replaced 1025 unread", "REFUSED", "pause worker 1", "over after 1013 ms", "--rounds 3"} {
+	for _, want := range []string{"protected", "Sealed", "PHANTOM, LOST UPDATE: replaced 1025 unread", "REJECTED", "pause worker 1", "ends after 1013 ms", "--rounds 3"} {
 		if !strings.Contains(strings.ToLower(text), strings.ToLower(want)) {
 			t.Errorf("the page does not contain %q", want)
 		}
@@ -112,7 +112,6 @@ func TestThePageNeedsNoOtherFile(t *testing.T) {
 	}
 }
 
-// What a history holds is shown as it is, never run.
 func TestNamesAreEscaped(t *testing.T) {
 	const evil = `<script>alert("1")</script>`
 	h := phantom(nothing)
@@ -121,17 +120,17 @@ func TestNamesAreEscaped(t *testing.T) {
 		h[i].Process = strings.ReplaceAll(h[i].Process, "worker 1", evil)
 		h[i].Text = evil
 	}
-	p := &Play{Scenario: evil, Protection: evil, History: h, Findings: Check(h), Problems: []string{evil}}
-	if text := page(t, &Report{Reason: evil, Replay: evil, Plays: []*Play{p}}); strings.Contains(text, evil) {
+	p := &Run{Scenario: evil, Protection: evil, History: h, Findings: Check(h), Problems: []string{evil}}
+	if text := page(t, &Report{Reason: evil, Replay: evil, Runs: []*Run{p}}); strings.Contains(text, evil) {
 		t.Error("a script got into the page")
 	}
 }
 
-// Of the usual drawing, nothing has to be scrolled to on a desk.
+// The default diagram needs no horizontal scrolling on a desktop.
 func TestThreeWorkersFitIntoAColumn(t *testing.T) {
 	const room = 600 - 2*20 - 2 // of a column, without the frame
 	var narrowest int
-	drawing := (&scene{lanes: []string{Coordinator, "worker 1", "worker 2", "worker 3", Storage}}).svg("").String()
+	drawing := (&diagram{lanes: []string{Coordinator, "worker 1", "worker 2", "worker 3", Storage}}).svg("").String()
 	if _, style, _ := strings.Cut(drawing, "min-width:"); style != "" {
 		_, _ = fmt.Sscanf(style, "%dpx", &narrowest)
 	}
@@ -140,7 +139,7 @@ func TestThreeWorkersFitIntoAColumn(t *testing.T) {
 	}
 }
 
-func TestDrawingsAreAFile(t *testing.T) {
+func TestSVGReport(t *testing.T) {
 	var b bytes.Buffer
 	r := sample()
 	if err := r.Write(&b, "proof.svg", time.Now()); err != nil {
@@ -155,7 +154,7 @@ func TestDrawingsAreAFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, p := range r.Plays {
+	for _, p := range r.Runs {
 		if !strings.Contains(texts, ">"+p.Title()+"</text>") {
 			t.Errorf("there is no drawing of %s", p.Title())
 		}
@@ -163,7 +162,7 @@ func TestDrawingsAreAFile(t *testing.T) {
 }
 
 func TestTextFitsATerminal(t *testing.T) {
-	for _, p := range sample().Plays {
+	for _, p := range sample().Runs {
 		var b bytes.Buffer
 		p.Text(&b, false)
 		if n := strings.Count(b.String(), "\n"); n > 150 {

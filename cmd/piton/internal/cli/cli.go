@@ -17,6 +17,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+
+	"github.com/pitonlock/piton/lab"
 )
 
 // grammar lists the subcommands.
@@ -48,9 +50,7 @@ const description = `Distributed locks with fencing tokens.
 func Main(version string) {
 	// Some commands start this executable again as a helper process.
 	runWatcherIfRequested()
-	if proving() {
-		return
-	}
+	lab.WorkerMain()
 	runIfVetTool()
 
 	log.SetOutput(io.Discard) // net/http and the drivers log errors that they also return

@@ -13,15 +13,14 @@ import (
 	"testing"
 
 	"github.com/pitonlock/piton/internal/servertest"
+	"github.com/pitonlock/piton/lab"
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
 // The test binary also acts as piton: in scripts, as a watcher, and when PITON_TEST_MAIN is set.
 func TestMain(m *testing.M) {
 	runWatcherIfRequested()
-	if proving() {
-		return
-	}
+	lab.WorkerMain()
 	if os.Getenv("PITON_TEST_MAIN") != "" {
 		Main("")
 	}

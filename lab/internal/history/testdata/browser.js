@@ -1,5 +1,5 @@
-// What the test of the page asks a browser: whether everything can be read, and whether the
-// controls do what they say. It runs in the page and sends what it found to the test.
+// Runs inside the report page. Checks that all text is legible and that the controls work, and
+// posts the results to the test.
 const errors = [];
 addEventListener("error", e => errors.push(e.message));
 addEventListener("unhandledrejection", e => errors.push(String(e.reason)));
@@ -17,7 +17,7 @@ addEventListener("load", async () => {
   await fetch("/found", {method: "POST", body: JSON.stringify(found)});
 });
 
-// unreadable names texts that leave the drawing, or lie on another one.
+// unreadable collects labels that are clipped or overlap.
 function unreadable(svg, all) {
   const paper = svg.viewBox.baseVal;
   const texts = [...svg.querySelectorAll("text")].map(t => ({text: t.textContent, box: t.getBBox()}));

@@ -1,8 +1,0 @@
-package lab
-
-// Register the SQL URL schemes.
-import (
-	_ "github.com/pitonlock/piton/mysql"
-	_ "github.com/pitonlock/piton/postgres"
-	_ "github.com/pitonlock/piton/sqlite"
-)

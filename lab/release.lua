@@ -1,5 +1,0 @@
--- KEYS: lock. ARGV: owner. Deletes only what is the owner's.
-if redis.call('GET', KEYS[1]) == ARGV[1] then
-  return redis.call('DEL', KEYS[1])
-end
-return 0
