@@ -116,9 +116,11 @@ func (p *printer) table(r *Report) {
 	for _, result := range r.Results {
 		width = max(width, len(result.Scenario.Name))
 	}
-	const format = "%-*s  %-10s  %6v  %7v  %4v  %8v  %s"
+	const format = "%-*s  %-10s  %8v  %7v  %7v  %8v  %s"
+	p.line(history.Bold, strings.TrimRight(
+		fmt.Sprintf(format, width, "", "", "accepted", "phantom", "lost", "rejected", ""), " "))
 	p.line(history.Bold, fmt.Sprintf(format, width,
-		"scenario", "protection", "writes", "phantom", "lost", "rejected", "result"))
+		"scenario", "protection", "writes", "writes", "updates", "writes", "result"))
 	for _, row := range r.Results {
 		status, color := row.status()
 		p.line(color, fmt.Sprintf(format, width, row.Scenario.Name, row.Protection,
@@ -132,6 +134,7 @@ func (p *printer) legend(c Config) {
 	for _, s := range c.Scenarios {
 		p.line("", fmt.Sprintf("%-10s %s", s.Name, s.Description))
 	}
+	p.line("", "")
 	for _, protection := range c.Protections {
 		p.line("", fmt.Sprintf("%-10s %s", protection, protectionText[protection]))
 	}
@@ -144,9 +147,9 @@ func (r *Result) status() (string, history.Color) {
 	case r.LostUpdates > 0:
 		return "✗ data lost", history.Red
 	case r.PhantomWrites > 0 && r.holderRejections > 0:
-		return "✗ wrong holder rejected", history.Red
+		return "✗ stale holder won", history.Red
 	case r.PhantomWrites > 0:
-		return "✗ stale write accepted", history.Red
+		return "✗ phantom write", history.Red
 	case r.violated() != "":
 		return "✗ " + r.violated() + " violated", history.Red
 	case len(r.Problems) > 0:
