@@ -44,6 +44,7 @@ require (
 	github.com/ncruces/go-strftime v1.1.0 // indirect
 	github.com/pitonlock/piton/consul v0.0.0 // indirect
 	github.com/pitonlock/piton/etcd v0.0.0 // indirect
+	github.com/pitonlock/piton/mysql v0.0.0 // indirect
 	github.com/pitonlock/piton/postgres v0.0.0 // indirect
 	github.com/pitonlock/piton/redis v0.0.0 // indirect
 	github.com/pitonlock/piton/sqlite v0.0.0 // indirect
