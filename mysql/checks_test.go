@@ -69,7 +69,7 @@ func TestLongGaleraCheck(t *testing.T) {
 	t.Parallel()
 	library := "/usr/lib/galera/libgalera_smm.so"
 	if _, err := os.Stat(library); err != nil {
-		t.Skip("Galera is not installed (Debian package galera-4)")
+		t.Fatal("Galera is not installed (Debian package galera-4)")
 	}
 	node := servertest.StartMariaDB(t, "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider="+library, "--wsrep-cluster-address=gcomm://",
 		"--wsrep-node-address=127.0.0.1", "--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:0;gcache.size=1M")

@@ -264,7 +264,7 @@ func TestLongDatabaseURLErrors(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "new.db")
 	cases = append(cases,
-		failureCase{code: exitUnavailable, want: []string{"is not a SQLite database; give the path of a new file"}, url: "sqlite://" + hba},
+		failureCase{code: exitUnavailable, want: []string{"is not a SQLite database; use another path"}, url: "sqlite://" + hba},
 		failureCase{code: exitUnavailable, want: []string{"cannot be opened: ", "; use a SQLite database or a new file"}, args: []string{"run", "--guard", "sqlite://" + hba, "a lock", "--", "echo", "it ran"}},
 		failureCase{code: exitUsage, want: []string{"there is no such file; use the path of an existing database"}, args: []string{"run", "--guard", "sqlite://" + file, "a lock", "--", "echo", "it ran"}},
 		usageFailure("sqlite://"+filepath.Dir(file), "is a directory; add a file name"),
