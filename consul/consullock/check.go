@@ -5,9 +5,8 @@ import (
 	"fmt"
 )
 
-// Check asks the client's agent for settings under which it forgets locks, and
-// returns one sentence for each. The ACL token needs agent_prefix "" read for that;
-// without it the error says so, and nothing is known.
+// Check returns a warning for each agent setting that can lose locks. It returns an error if
+// the agent is unreachable or the ACL token lacks read access to agent_prefix "".
 func (c *Coordinator) Check(ctx context.Context) (warnings []string, err error) {
 	var self struct{ DebugConfig struct{ DevMode bool } }
 	if _, err := c.client.Raw().Query("/v1/agent/self", &self, consistent(ctx)); err != nil {

@@ -3,15 +3,17 @@ package consullock
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/consul/api"
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 )
+
+const driver raftkv.Driver = "consullock"
 
 var (
 	_ piton.Coordinator = (*Coordinator)(nil)
@@ -20,318 +22,190 @@ var (
 	_ piton.Breaker     = (*Coordinator)(nil)
 )
 
-// Coordinator grants leases in one Consul datacenter. It implements
-// [piton.Coordinator], [piton.Queuer], [piton.Inspector] and [piton.Breaker], and is
-// safe for concurrent use. [New] makes one; there is nothing to close.
+// Coordinator grants locks in one Consul datacenter. It implements [piton.Coordinator],
+// [piton.Queuer], [piton.Inspector] and [piton.Breaker]. It is safe for concurrent use and does
+// not need to be closed.
 type Coordinator struct {
-	client  *api.Client
-	watches atomic.Int64
-	places  sync.Map // of those with a subscription, *place by the key of their place
+	client        *api.Client
+	watches       atomic.Int64 // watch queries in flight
+	subscriptions raftkv.Registry[subscription]
 
-	// unsettled has, by name, the sessions under which a lock was asked for without an
-	// answer. The next attempt takes the same one: a request that arrives late, after
-	// the lease's end, finds no session then. Whoever gives up releases, which
-	// removes the entry.
-	unsettled sync.Map
+	// pendingSessions maps a session name to the ID used by a write whose outcome is unknown.
+	// The retry reuses that session, so that releasing the lock also invalidates the earlier
+	// write if it is still in transit.
+	pendingSessions sync.Map
 }
 
-// New returns a coordinator on c. It sends nothing. The client stays the caller's;
-// its datacenter, ACL token and namespace count.
+// New returns a coordinator that uses c, with its datacenter, namespace and ACL token. It sends
+// no requests.
 func New(c *api.Client) (*Coordinator, error) {
 	if c == nil {
-		return nil, errors.New("consullock: New was given a nil client")
+		return nil, errors.New("consullock: nil client")
 	}
 	return &Coordinator{client: c}, nil
 }
 
-// Acquire implements [piton.Coordinator]. A TTL below Consul's setting
-// session_ttl_min (10 s by default) or above 24 h is a *[TTLError]; others
-// are granted as they are. An empty holder and a floor of [piton.MaxToken] or more
-// are errors, too.
+// Acquire implements [piton.Coordinator]. It returns a *[TTLError] if the TTL is below Consul's
+// session_ttl_min (10 s by default) or above 24 h. An empty holder and a floor of
+// [piton.MaxToken] or more are errors too. Consul does not report a session's remaining time, so
+// [piton.HeldError.Remaining] is 0 for a held lock.
 func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	if err := checkRequest(r); err != nil {
+	if err := driver.ValidateRequest(r); err != nil {
 		return piton.Grant{}, err
 	}
 	g, err := c.acquire(ctx, r)
-	if err != nil && !errors.Is(err, piton.ErrHeld) {
-		return piton.Grant{}, fmt.Errorf("consullock: acquire %q: %w", r.Lock, err)
-	}
-	return g, err
+	return g, driver.Wrap("acquire", r.Lock, err)
 }
 
-func checkRequest(r piton.Request) error {
-	if err := piton.ValidateLock(r.Lock); err != nil {
-		return err
-	}
-	switch {
-	case r.Holder == "" || strings.ContainsRune(r.Holder, 0):
-		return fmt.Errorf("consullock: the holder is %q; want the random id of the acquisition", r.Holder)
-	case r.TTL <= 0:
-		return fmt.Errorf("consullock: TTL %v is too short; want more than 0", r.TTL)
-	case r.Floor >= piton.MaxToken:
-		return fmt.Errorf("consullock: no token above the floor %d is left; want a floor below %d", r.Floor, piton.MaxToken)
-	}
-	return nil
-}
-
-// acquire reads first, so that asking for a lock that is held writes nothing. A
-// transaction whose conditions fail means that somebody else got on.
+// acquire reads before it writes, so that contending for a held lock costs no writes.
 func (c *Coordinator) acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	s, err := c.look(ctx, r.Lock)
-	if err != nil {
-		return piton.Grant{}, err
-	}
+	s, err := c.readState(ctx, r.Lock)
 	switch {
-	case s.heldBy(r.Holder):
-		return c.again(ctx, r, s)
-	case s.place(r.Lock, r.Holder) >= 0:
-		return c.queue(ctx, r, &place{}) // it keeps its place
-	case s.turnOf(r.Lock, r.Holder):
-		return c.take(ctx, r, s)
+	case err != nil:
+		return piton.Grant{}, err
+	case s.Held.IsHeldBy(r.Holder):
+		return c.reacquire(ctx, r, s, session{})
+	case s.position(r) >= 0:
+		return c.queue(ctx, r, &subscription{}) // a waiter keeps its position
+	case s.IsTurnOf(waitKey(r.Lock, r.Holder)):
+		return c.acquireFree(ctx, r, s)
 	}
-	return piton.Grant{}, refusal(r.Lock, s)
+	return piton.Grant{}, s.HeldError(r.Lock)
 }
 
-// take grants a lock that was free.
-func (c *Coordinator) take(ctx context.Context, r piton.Request, s state) (piton.Grant, error) {
-	if _, full := s.grant(r, sessionInfo{}); full != nil {
-		return piton.Grant{}, full
+// acquireFree acquires a lock that has neither a holder nor waiters in s. It loops only when
+// another client has made progress in between.
+func (c *Coordinator) acquireFree(ctx context.Context, r piton.Request, s state) (piton.Grant, error) {
+	if _, _, err := s.planGrant(r, session{}); err != nil {
+		return piton.Grant{}, err // fail before creating a session
 	}
-	name := sessionName(r.Lock, r.Holder)
-	session, err := c.session(ctx, name, r)
+	sess, err := c.openSession(ctx, r)
 	if err != nil {
 		return piton.Grant{}, err
 	}
 	for {
-		g, after, err := c.try(ctx, r, s, session)
-		switch {
+		var g piton.Grant
+		switch g, s, err = c.tryGrant(ctx, r, s, sess); {
 		case err != nil:
-			c.unsettled.Store(name, session.id)
-			return g, err
-		case g.Token > piton.MaxToken:
-			return piton.Grant{}, c.without(ctx, session, errors.New("the last token was used up meanwhile"))
-		case g.Token > 0:
+			c.pendingSessions.Store(sessionName(r.Lock, r.Holder), sess.id)
+			return piton.Grant{}, err
+		case g.Token != 0:
 			return g, nil
-		case after.heldBy(r.Holder): // an earlier attempt of this holder arrived late
-			if after.held.session != session.id {
-				_ = c.destroy(ctx, session.id)
-			}
-			return c.again(ctx, r, after)
-		case !after.turnOf(r.Lock, r.Holder):
-			return piton.Grant{}, c.without(ctx, session, refusal(r.Lock, after))
+		case s.Held.IsHeldBy(r.Holder): // an earlier request from this holder arrived late
+			return c.reacquire(ctx, r, s, sess)
+		case !s.IsTurnOf(waitKey(r.Lock, r.Holder)):
+			c.discardSession(ctx, sess)
+			return piton.Grant{}, s.HeldError(r.Lock)
 		}
-		s = after
 	}
 }
 
-// session makes the session of an acquisition, or takes that of an attempt whose
-// answer was lost.
-func (c *Coordinator) session(ctx context.Context, name string, r piton.Request) (sessionInfo, error) {
-	if id, ok := c.unsettled.LoadAndDelete(name); ok {
-		session, err := c.renewSession(ctx, id.(string))
-		if err != nil && !errors.Is(err, errEnded) {
-			c.unsettled.Store(name, id)
-		}
-		if !errors.Is(err, errEnded) {
-			return session, err
-		}
+// reacquire serves the current holder: it restarts the TTL and raises the token above the floor
+// if necessary. opened is the session that this call has opened so far, if any.
+func (c *Coordinator) reacquire(ctx context.Context, r piton.Request, s state, opened session) (piton.Grant, error) {
+	if opened.id != s.Held.Lease {
+		c.discardSession(ctx, opened)
 	}
-	session, err := c.begin(ctx, name, r.TTL)
-	if err != nil || r.Floor == 0 {
-		return session, err
-	}
-	return c.lookUp(ctx, session.id) // its index makes the token a near one
-}
-
-// again answers a holder that has the lock already: its time starts anew, and its
-// token is lifted above the floor.
-func (c *Coordinator) again(ctx context.Context, r piton.Request, s state) (piton.Grant, error) {
-	session, err := c.renewSession(ctx, s.held.session)
+	sess, err := c.renewSession(ctx, s.Held.Lease)
 	if err != nil {
 		return piton.Grant{}, err
 	}
-	c.unsettled.Delete(sessionName(r.Lock, r.Holder))
-	if s.held.token() > r.Floor {
-		return grantOf(r, s.held.token(), session), nil
+	c.pendingSessions.Delete(sessionName(r.Lock, r.Holder))
+	if s.Held.Token() > r.Floor {
+		return newGrant(r, s.Held.Token(), sess), nil
 	}
-	g, _, err := c.try(ctx, r, s, session)
-	switch {
-	case err != nil:
-		return piton.Grant{}, err
-	case g.Token == 0:
-		return piton.Grant{}, errors.New("something changed while the token was lifted")
-	case g.Token > piton.MaxToken:
-		return piton.Grant{}, c.without(ctx, session, errors.New("the last token was used up meanwhile"))
+	g, _, err := c.tryGrant(ctx, r, s, sess)
+	if err == nil && g.Token == 0 {
+		err = errors.New("a concurrent write prevented raising the token; retry")
 	}
-	return g, nil
+	return g, err
 }
 
-// look reads the state of a lock.
-func (c *Coordinator) look(ctx context.Context, lock string) (state, error) {
-	ok, answer, _, err := c.client.Txn().Txn(reads(lock), consistent(ctx))
-	switch {
-	case err != nil:
-		return state{}, err
-	case !ok:
-		return state{}, refused(answer)
-	}
-	return stateOf(lock, answer.Results)
-}
-
-// try commits the step from s to a grant, or returns no grant and the state that was
-// in its way.
-func (c *Coordinator) try(ctx context.Context, r piton.Request, s state, session sessionInfo) (piton.Grant, state, error) {
-	next, err := s.grant(r, session)
+// tryGrant writes the lock key for r. If s is out of date, it returns a zero grant and the
+// current state instead.
+func (c *Coordinator) tryGrant(ctx context.Context, r piton.Request, s state, sess session) (piton.Grant, state, error) {
+	t, offset, err := s.planGrant(r, sess)
 	if err != nil {
 		return piton.Grant{}, s, err
 	}
-	ok, answer, _, err := c.client.Txn().Txn(next.ops, consistent(ctx))
+	results, committed, err := c.commit(ctx, t)
 	if err != nil {
 		return piton.Grant{}, s, err
 	}
-	if !ok && !next.overtaken(answer) {
-		return piton.Grant{}, s, refused(answer) // the session has ended, or an ACL says no
+	if !committed {
+		s, err = c.readState(ctx, r.Lock)
+		return piton.Grant{}, s, err
 	}
-	if !ok {
-		after, err := c.look(ctx, r.Lock)
-		return piton.Grant{}, after, err
-	}
-	for _, result := range slices.Backward(answer.Results) { // the condition on the key has a result, too
-		if result.KV.Key == holderKey(r.Lock) {
-			return grantOf(r, piton.Token(int64(result.KV.ModifyIndex)+next.offset), session), s, nil
+	// Search backward, because the condition on the same key has a result too.
+	for _, result := range slices.Backward(results) {
+		if result.KV.Key != holderKey(r.Lock) {
+			continue
 		}
+		// LockIndex would not do as a token: it restarts at 1 when the key is deleted.
+		token := piton.Token(int64(result.KV.ModifyIndex) + offset)
+		if token > piton.MaxToken {
+			c.discardSession(ctx, sess)
+			return piton.Grant{}, s, raftkv.ErrTokensExhausted
+		}
+		return newGrant(r, token, sess), s, nil
 	}
-	return piton.Grant{}, s, errors.New("consul's answer to the transaction lacks the lock's key")
+	return piton.Grant{}, s, errors.New("the transaction's response lacks the lock key")
 }
 
-// overtaken tells whether a step was rolled back because the state had changed. It may
-// be the same again by now, when somebody had the lock only for a moment.
-func (t step) overtaken(answer *api.TxnResponse) bool {
-	return slices.ContainsFunc(answer.Errors, func(e *api.TxnError) bool {
-		return e.OpIndex < t.conditions && !strings.Contains(e.What, "Permission denied")
-	})
+func newGrant(r piton.Request, token piton.Token, sess session) piton.Grant {
+	fence := piton.Fence{Lock: r.Lock, Token: token, Holder: r.Holder}
+	return piton.Grant{Fence: fence, TTL: sess.ttl, Ref: sess.id}
 }
 
-// refused is the error of a transaction that was rolled back.
-func refused(answer *api.TxnResponse) error {
-	var all []error
-	for _, e := range answer.Errors {
-		all = append(all, errors.New(e.What))
-	}
-	return fmt.Errorf("consul rolled the transaction back: %w", errors.Join(all...))
-}
-
-func grantOf(r piton.Request, t piton.Token, session sessionInfo) piton.Grant {
-	return piton.Grant{Fence: piton.Fence{Lock: r.Lock, Token: t, Holder: r.Holder}, TTL: session.ttl, Ref: session.id}
-}
-
-// refusal says who holds the lock, though not for how long, which Consul does not tell,
-// or whose turn it is.
-func refusal(lock string, s state) *piton.HeldError {
-	if s.held == nil {
-		return &piton.HeldError{Lock: lock, Owner: s.queue[0].owner, Remaining: claim}
-	}
-	return &piton.HeldError{Lock: lock, Owner: s.held.Owner, Token: s.held.token()}
-}
-
-// without ends a session that came to nothing, and returns why. If it cannot be
-// ended now it ends by itself, as nobody renews it.
-func (c *Coordinator) without(ctx context.Context, session sessionInfo, why error) error {
-	_ = c.destroy(ctx, session.id)
-	return why
-}
-
-// Renew implements [piton.Coordinator]: it looks whether the grant is there, by a
-// read that only the leader of a majority can answer, and only then starts its time
-// anew, to the TTL of its session.
+// Renew implements [piton.Coordinator]. It verifies the grant with a consistent read, then
+// restarts the TTL of its session.
 func (c *Coordinator) Renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
 	if err := piton.ValidateLock(g.Lock); err != nil {
 		return piton.Grant{}, err
 	}
-	renewed, err := c.renew(ctx, g)
-	if err != nil && !errors.Is(err, piton.ErrLost) {
-		return piton.Grant{}, fmt.Errorf("consullock: renew %q: %w", g.Lock, err)
+	read := func() (*record, error) { return c.readRecord(ctx, g.Lock) }
+	keepAlive := func(id string) (time.Duration, error) {
+		sess, err := c.renewSession(ctx, id)
+		return sess.ttl, err
 	}
-	return renewed, err
-}
-
-func (c *Coordinator) renew(ctx context.Context, g piton.Grant) (piton.Grant, error) {
-	held, err := c.present(ctx, g.Lock)
-	if err == nil {
-		err = lost(g, held)
-	}
+	held, err := read()
 	if err != nil {
-		return piton.Grant{}, err
+		return piton.Grant{}, driver.Wrap("renew", g.Lock, err)
 	}
-	session, err := c.renewSession(ctx, held.session)
-	if errors.Is(err, errEnded) {
-		// The session of a key that is there cannot have ended. Who says so may be a
-		// leader that has not caught up; the key decides.
-		if held, again := c.present(ctx, g.Lock); again == nil && lost(g, held) != nil {
-			return piton.Grant{}, lost(g, held)
-		}
-	}
-	if err != nil {
-		return piton.Grant{}, err
-	}
-	g.TTL = session.ttl
-	return g, nil
+	renewed, err := held.Renew(g, keepAlive, read)
+	return renewed, driver.Wrap("renew", g.Lock, err)
 }
 
-// lost is nil when held is g.
-func lost(g piton.Grant, held *record) error {
-	e := &piton.LostError{Lock: g.Lock, Token: g.Token, Holder: g.Holder}
-	switch {
-	case held == nil:
-		e.Reason = piton.ReasonExpired
-		return e
-	case held.Holder != g.Holder:
-		e.Reason = piton.ReasonTaken
-	case held.token() != g.Token:
-		e.Reason = piton.ReasonReplaced
-	default:
-		return nil
-	}
-	e.By = held.token()
-	return e
-}
-
-// Release implements [piton.Coordinator]. It ends the session of the grant, so that
-// a request of the same acquisition that arrives later does nothing. With token 0 it
-// lists the datacenter's sessions for those of the acquisition.
+// Release implements [piton.Coordinator]. It destroys the grant's session, so that a delayed
+// request of the same acquisition has no effect. With token 0, it lists all sessions in the
+// datacenter to find the holder's.
 func (c *Coordinator) Release(ctx context.Context, g piton.Grant) error {
 	if err := piton.ValidateLock(g.Lock); err != nil {
 		return err
 	}
-	err := c.release(ctx, g)
-	if err != nil && !errors.Is(err, piton.ErrLost) {
-		return fmt.Errorf("consullock: release %q: %w", g.Lock, err)
-	}
-	return err
+	return driver.Wrap("release", g.Lock, c.release(ctx, g))
 }
 
 func (c *Coordinator) release(ctx context.Context, g piton.Grant) error {
 	name := sessionName(g.Lock, g.Holder)
-	c.unsettled.Delete(name)
+	c.pendingSessions.Delete(name)
 	if g.Token == 0 {
-		if err := c.destroyAll(ctx, name); err != nil {
+		if err := c.destroySessionsNamed(ctx, name); err != nil {
 			return err
 		}
 	}
-	held, err := c.present(ctx, g.Lock)
+	held, err := c.readRecord(ctx, g.Lock)
 	switch {
 	case err != nil:
 		return err
-	case held != nil && held.Holder == g.Holder && (g.Token == 0 || held.token() == g.Token):
-		return c.destroy(ctx, held.session)
-	case held == nil || held.session != g.Ref:
-		// The key is gone, or another's, and the session may be there all the same.
-		if err := c.destroy(ctx, g.Ref); err != nil {
+	case held == nil:
+		return c.destroySession(ctx, g.Ref) // the session of a broken grant outlives its key
+	case held.IsHeldBy(g.Holder) && (g.Token == 0 || held.Token() == g.Token):
+		return c.destroySession(ctx, held.Lease)
+	case held.Lease != g.Ref: // a raised token would still need the session
+		if err := c.destroySession(ctx, g.Ref); err != nil {
 			return err
 		}
 	}
-	if held == nil {
-		return nil
-	}
-	return lost(g, held)
+	return held.Verify(g)
 }

@@ -211,7 +211,7 @@ func TestTTLs(t *testing.T) {
 	r := request("a", "h")
 	for _, ttl := range []time.Duration{5 * time.Second, 25 * time.Hour} {
 		r.TTL = ttl
-		if _, err := c.Acquire(t.Context(), r); err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "session_ttl_min, 10 s by default") {
+		if _, err := c.Acquire(t.Context(), r); err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "session_ttl_min (10 s by default)") {
 			t.Errorf("a TTL of %v: %v", ttl, err)
 		}
 	}
@@ -273,7 +273,7 @@ func TestForeignKeysAreNamed(t *testing.T) {
 	_, _, got := c.Get(t.Context(), "a")
 	_, listed := c.List(t.Context(), "", 0)
 	for what, err := range map[string]error{"Acquire": acquired, "Get": got, "List": listed} {
-		if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), `"piton/lock/a/holder" is not one of piton's`) {
+		if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), `"piton/lock/a/holder" was not written by piton`) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -2,150 +2,166 @@ package consullock
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/consul/api"
+	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 )
 
-// errEnded is the answer about a session that is not there.
-var errEnded = errors.New("the session has ended")
+// sessionNode is the catalog node that owns all sessions. Consul destroys a session with its
+// node, and removes an agent's node when the agent leaves or is reaped. This node has no agent
+// and no health checks, so Consul never removes it.
+const sessionNode = "piton-locks"
 
-// home is the node of the catalog that all sessions belong to. A session ends with its node,
-// and that of an agent goes when the agent leaves, or is a server that the others have given
-// up. This one has no agent and no health checks, so that Consul never removes it.
-const home = "piton-locks"
-
-// TTLError is a TTL that Consul does not take.
+// TTLError reports a TTL outside the range that Consul accepts.
 type TTLError struct {
 	TTL time.Duration
-	Err error // Consul's own
+	Err error // Consul's error
 }
 
 func (e *TTLError) Error() string {
-	return fmt.Sprintf("consul does not take a TTL of %v; the shortest is its setting session_ttl_min, 10 s by default, the longest 24 h: %v", e.TTL, e.Err)
+	return fmt.Sprintf("consul rejected a TTL of %v; "+
+		"use one between session_ttl_min (10 s by default) and 24 h: %v", e.TTL, e.Err)
 }
 
 // Unwrap returns Consul's error.
 func (e *TTLError) Unwrap() error { return e.Err }
 
-// sessionInfo is a session that is there; the zero value is none.
-type sessionInfo struct {
+// session is the Consul session of one acquisition. The zero value means none.
+type session struct {
 	id    string
 	ttl   time.Duration
-	index uint64 // of its creation, 0 where nobody asked
+	index int64 // CreateIndex, or 0 if it was not looked up
 }
 
-// begin makes a session. The client's own method cannot ask for a lock-delay of 0,
-// which it leaves to the server, whose default is 15 s. A session with health checks
-// would end with them, whatever of its time is left; Checks is what NodeChecks was
-// called before Consul 1.7.
-func (c *Coordinator) begin(ctx context.Context, name string, ttl time.Duration) (sessionInfo, error) {
-	var answer struct{ ID string }
+// sessionName derives a name from the acquisition, so that cleanup can find a session whose ID
+// was lost with the response.
+func sessionName(lock, holder string) string {
+	sum := sha256.Sum256([]byte(holder + "\x00" + lock))
+	return "piton " + hex.EncodeToString(sum[:16])
+}
+
+// openSession renews the session of r's previous attempt if one is pending, or creates one.
+func (c *Coordinator) openSession(ctx context.Context, r piton.Request) (session, error) {
+	name := sessionName(r.Lock, r.Holder)
+	if id, ok := c.pendingSessions.LoadAndDelete(name); ok {
+		sess, err := c.renewSession(ctx, id.(string))
+		if err == nil {
+			return sess, nil
+		}
+		if !errors.Is(err, raftkv.ErrLeaseNotFound) {
+			c.pendingSessions.Store(name, id)
+			return session{}, err
+		}
+	}
+	sess, err := c.createSession(ctx, name, r.TTL)
+	if err != nil || r.Floor == 0 {
+		return sess, err
+	}
+	// Knowing a recent index keeps the token close to the floor.
+	entry, _, err := c.client.Session().Info(sess.id, consistent(ctx))
+	if err != nil {
+		return session{}, err
+	}
+	return parseSession(entry)
+}
+
+// createSession uses the raw API because the client's method cannot request a lock delay of 0.
+// The default delay of 15 s waits out late writes, which fencing rejects anyway.
+func (c *Coordinator) createSession(ctx context.Context, name string, ttl time.Duration) (session, error) {
+	request := map[string]any{
+		"Name":       name,
+		"Node":       sessionNode,
+		"TTL":        ttl.String(),
+		"Behavior":   api.SessionBehaviorDelete,
+		"LockDelay":  "0s",
+		"NodeChecks": []string{}, // a failing check would end the session before its TTL
+		"Checks":     []string{}, // NodeChecks before Consul 1.7
+	}
+	var resp struct{ ID string }
 	create := func() error {
-		_, err := c.client.Raw().Write("/v1/session/create", map[string]any{
-			"Name": name, "TTL": ttl.String(), "Behavior": api.SessionBehaviorDelete, "LockDelay": "0s",
-			"Node": home, "NodeChecks": []string{}, "Checks": []string{},
-		}, &answer, write(ctx))
+		_, err := c.client.Raw().Write("/v1/session/create", request, &resp, writeOptions(ctx))
 		return err
 	}
 	err := create()
-	if err != nil && strings.Contains(err.Error(), "Missing node registration") { // the first one of the datacenter
-		if err = c.register(ctx); err == nil {
+	if err != nil && strings.Contains(err.Error(), "Missing node registration") {
+		if err = c.registerNode(ctx); err == nil {
 			err = create()
 		}
 	}
 	switch {
 	case err != nil && strings.Contains(err.Error(), "Session TTL"):
-		return sessionInfo{}, &TTLError{ttl, err}
+		return session{}, &TTLError{ttl, err}
 	case err != nil:
-		return sessionInfo{}, err
-	case answer.ID == "":
-		return sessionInfo{}, errors.New("consul made a session without an id")
+		return session{}, err
+	case resp.ID == "":
+		return session{}, errors.New("consul returned a session without an ID")
 	}
-	return sessionInfo{id: answer.ID, ttl: ttl}, nil
+	return session{id: resp.ID, ttl: ttl}, nil
 }
 
-// register makes the node of the sessions.
-func (c *Coordinator) register(ctx context.Context) error {
-	ok, answer, _, err := c.client.Txn().Txn(api.TxnOps{
-		{Node: &api.NodeTxnOp{Verb: api.NodeSet, Node: api.Node{Node: home, Address: "127.0.0.1"}}},
-	}, consistent(ctx))
-	if err == nil && !ok {
-		err = refused(answer)
-	}
-	if err != nil {
-		return fmt.Errorf("the node %s, to which the sessions belong, cannot be registered; the ACL token needs node %q write for that, once: %w", home, home, err)
+func (c *Coordinator) registerNode(ctx context.Context) error {
+	op := &api.NodeTxnOp{Verb: api.NodeSet, Node: api.Node{Node: sessionNode, Address: "127.0.0.1"}}
+	if _, _, err := c.commit(ctx, txn{ops: api.TxnOps{{Node: op}}}); err != nil {
+		return fmt.Errorf("cannot register the session node; the ACL token needs node %q write: %w",
+			sessionNode, err)
 	}
 	return nil
 }
 
-// renewSession starts the time of a session anew. errEnded may be the answer of a
-// server that is not up to date.
-func (c *Coordinator) renewSession(ctx context.Context, id string) (sessionInfo, error) {
-	entry, _, err := c.client.Session().Renew(id, write(ctx))
-	switch {
-	case err != nil:
-		return sessionInfo{}, err
-	case entry == nil:
-		return sessionInfo{}, errEnded
+// renewSession restarts the TTL of a session.
+func (c *Coordinator) renewSession(ctx context.Context, id string) (session, error) {
+	entry, _, err := c.client.Session().Renew(id, writeOptions(ctx))
+	if err != nil {
+		return session{}, err
 	}
-	return infoOf(entry)
+	return parseSession(entry)
 }
 
-// look up a session's index.
-func (c *Coordinator) lookUp(ctx context.Context, id string) (sessionInfo, error) {
-	entry, _, err := c.client.Session().Info(id, consistent(ctx))
-	switch {
-	case err != nil:
-		return sessionInfo{}, err
-	case entry == nil:
-		return sessionInfo{}, errEnded
+func parseSession(entry *api.SessionEntry) (session, error) {
+	if entry == nil {
+		return session{}, raftkv.ErrLeaseNotFound
 	}
-	return infoOf(entry)
-}
-
-func infoOf(entry *api.SessionEntry) (sessionInfo, error) {
 	ttl, err := time.ParseDuration(entry.TTL)
 	if err != nil {
-		return sessionInfo{}, fmt.Errorf("session %s has the TTL %q: %w", entry.ID, entry.TTL, err)
+		return session{}, fmt.Errorf("parse TTL of session %s: %w", entry.ID, err)
 	}
-	return sessionInfo{entry.ID, ttl, entry.CreateIndex}, nil
+	return session{entry.ID, ttl, int64(entry.CreateIndex)}, nil
 }
 
-// destroy ends a session and with it the key that it holds. What is still under
-// way and wants to lock one will fail. A session that has ended is none.
-func (c *Coordinator) destroy(ctx context.Context, id string) error {
+// destroySession deletes a session and its keys. Delayed writes that refer to the session then
+// fail. An empty or unknown ID is not an error.
+func (c *Coordinator) destroySession(ctx context.Context, id string) error {
 	if id == "" {
 		return nil
 	}
-	_, err := c.client.Session().Destroy(id, write(ctx))
+	_, err := c.client.Session().Destroy(id, writeOptions(ctx))
 	return err
 }
 
-// destroyAll ends all sessions of an acquisition.
-func (c *Coordinator) destroyAll(ctx context.Context, name string) error {
-	all, _, err := c.client.Session().List(consistent(ctx))
+// discardSession destroys a session that is no longer needed. If that fails, it expires anyway.
+func (c *Coordinator) discardSession(ctx context.Context, sess session) {
+	_ = c.destroySession(ctx, sess.id)
+}
+
+func (c *Coordinator) destroySessionsNamed(ctx context.Context, name string) error {
+	entries, _, err := c.client.Session().List(consistent(ctx))
 	if err != nil {
 		return err
 	}
-	for _, entry := range all {
+	for _, entry := range entries {
 		if entry.Name != name {
 			continue
 		}
-		if err := c.destroy(ctx, entry.ID); err != nil {
+		if err := c.destroySession(ctx, entry.ID); err != nil {
 			return err
 		}
 	}
 	return nil
 }
-
-// consistent is a read that the leader answers after most servers have confirmed
-// that it leads. Without it one that was frozen and replaced might answer.
-func consistent(ctx context.Context) *api.QueryOptions {
-	return (&api.QueryOptions{RequireConsistent: true}).WithContext(ctx)
-}
-
-func write(ctx context.Context) *api.WriteOptions { return new(api.WriteOptions).WithContext(ctx) }

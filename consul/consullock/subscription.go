@@ -6,166 +6,122 @@ import (
 	"time"
 
 	"github.com/hashicorp/consul/api"
-	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 )
 
 const (
-	// mostWatches leaves room for everything else: an agent serves 200 connections of
-	// one address (limits.http_max_conns_per_client), and each blocking query needs its
-	// own. Who waits beyond that asks from time to time.
-	mostWatches = 100
+	// Each blocking query occupies one of the 200 connections that an agent allows per client
+	// address (limits.http_max_conns_per_client). Waiters beyond this limit poll instead.
+	maxBlockingQueries = 100
 
-	waitTime  = 30 * time.Second // of one blocking query, to which Consul adds up to a sixteenth
-	queryTime = 45 * time.Second // after which an agent counts as gone
-	pause     = 200 * time.Millisecond
-	soon      = time.Millisecond // for one who has to look, though it may not be its turn
+	blockingWait = 30 * time.Second // Consul adds up to a sixteenth as jitter
+	queryTimeout = 45 * time.Second // detects an unresponsive agent
+	requeryDelay = 200 * time.Millisecond
 )
 
-// Turns implements [piton.Queuer]. It sends nothing: what a waiter watches follows from
-// its place, which [Coordinator.Queue] gives it.
+// Turns implements [piton.Queuer]. It sends no requests: watching starts once
+// [Coordinator.Queue] has queued the waiter. The subscription outlives ctx and must be stopped.
 func (c *Coordinator) Turns(ctx context.Context, lock, holder string) (<-chan time.Duration, func(), error) {
-	if err := checkRequest(piton.Request{Lock: lock, Holder: holder, TTL: 1}); err != nil {
+	if err := driver.ValidateHolder(lock, holder); err != nil {
 		return nil, nil, err
 	}
-	p := &place{looks: make(chan time.Duration, 1), cancel: func() {}}
-	p.running, p.stop = context.WithCancel(context.WithoutCancel(ctx))
-	key := waitKey(lock, holder)
-	c.places.Store(key, p)
-	return p.looks, func() {
-		p.stop()
-		c.places.CompareAndDelete(key, p)
-	}, nil
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	sub := &subscription{ctx: ctx, hints: make(raftkv.Hints, 1), cancelWatch: func() {}}
+	return sub.hints, c.subscriptions.Add(waitKey(lock, holder), sub, cancel), nil
 }
 
-// placeOf is what is known of a waiter's place; without a subscription, nothing.
-func (c *Coordinator) placeOf(lock, holder string) *place {
-	if p, ok := c.places.Load(waitKey(lock, holder)); ok {
-		return p.(*place)
+// A subscription is the state that one waiter keeps between calls of Queue.
+type subscription struct {
+	ctx context.Context // canceled by stop; nil if the waiter has not subscribed
+
+	mu          sync.Mutex
+	hints       raftkv.Hints
+	watching    watchTarget
+	cancelWatch context.CancelFunc
+	claim       raftkv.ClaimTimer[string]
+}
+
+// observe records s and returns how long the first waiter has left the lock unclaimed.
+func (sub *subscription) observe(s state) time.Duration {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	return sub.claim.Observe(s.State)
+}
+
+// A watchTarget is a key that a waiter watches until it is deleted or recreated.
+type watchTarget struct {
+	key         string
+	createIndex int64
+	signalsTurn bool // its deletion means that the waiter can take the lock
+}
+
+// watchTarget picks the single key that the waiter at position watches. The first two waiters
+// watch the lock. While the lock is free, the second watches the first, which it may have to
+// skip. The others watch the entry two ahead, so that they notice when they become second.
+func (s state) watchTarget(position int) watchTarget {
+	if position < 2 && s.Held != nil {
+		return watchTarget{holderKey(s.Held.Lock), s.Held.Created, position == 0}
 	}
-	return &place{}
+	ahead := s.queue[max(position-2, 0)]
+	return watchTarget{key: ahead.Key, createIndex: ahead.Revision}
 }
 
-// place is what a waiter knows of its own.
-type place struct {
-	looks   chan time.Duration
-	running context.Context // until the subscription ends; nil: there is none
-	stop    context.CancelFunc
-
-	mu     sync.Mutex
-	on     target
-	cancel context.CancelFunc // ends the watching of it
-
-	// Since when this waiter knows that the lock is free and that one the first.
-	first uint64
-	since time.Time
-}
-
-// target is a key that a waiter watches, until it is gone or another one of that name.
-type target struct {
-	key     string
-	created uint64
-	turn    bool // its end is the waiter's turn
-}
-
-// free returns for how long, by this waiter's own clock, the lock has been free with the
-// same one in front.
-func (p *place) free(s state) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case s.held != nil:
-		p.first = 0
-		return 0
-	case s.queue[0].index != p.first:
-		p.first, p.since = s.queue[0].index, time.Now()
-	}
-	return time.Since(p.since)
-}
-
-// before is what the one at that place of the queue watches: one key, so that it needs one
-// connection. In the line of the lock and its queue it is the second before it, whose end
-// makes it the second, who has to see that the first takes the lock. The first and the second
-// watch the lock; while that is free, the second watches the first.
-func (s state) before(at int) target {
-	switch {
-	case at >= 2:
-		return target{s.queue[at-2].key, s.queue[at-2].index, false}
-	case s.held != nil:
-		return target{holderKey(s.held.lock), s.held.created, at == 0}
-	}
-	return target{s.queue[0].key, s.queue[0].index, false}
-}
-
-// follow makes the waiter at that place watch what is before it.
-func (c *Coordinator) follow(p *place, s state, at int) {
-	if p.running == nil {
+// setWatch moves the waiter's watch to target.
+func (c *Coordinator) setWatch(sub *subscription, target watchTarget) {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if sub.ctx == nil || target == sub.watching {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	on := s.before(at)
-	if on == p.on {
-		return
-	}
-	p.cancel()
-	p.on = on
-	var running context.Context
-	running, p.cancel = context.WithCancel(p.running)
-	go c.watch(running, p, on)
+	sub.cancelWatch()
+	ctx, cancel := context.WithCancel(sub.ctx)
+	sub.watching, sub.cancelWatch = target, cancel
+	go c.watch(ctx, sub, target)
 }
 
-// watch tells the waiter when the key is gone. It asks again when a token was lifted, when
-// a query's time was over and, after a pause, when it failed.
-func (c *Coordinator) watch(ctx context.Context, p *place, on target) {
-	for index := on.created; ctx.Err() == nil; {
-		pair, err := c.await(ctx, on.key, index)
-		switch {
+// watch notifies the waiter when target is gone. It retries failed queries until ctx is done.
+func (c *Coordinator) watch(ctx context.Context, sub *subscription, target watchTarget) {
+	created := uint64(target.createIndex)
+	for index := created; ctx.Err() == nil; {
+		switch pair, err := c.awaitChange(ctx, target.key, index); {
 		case err != nil:
-		case pair == nil || pair.Session == "" || pair.CreateIndex != on.created:
-			p.ended(on, pair == nil)
+		case pair == nil && target.signalsTurn:
+			sub.notify(target, 0)
 			return
-		case pair.ModifyIndex != index:
+		case pair == nil || pair.Session == "" || pair.CreateIndex != created:
+			sub.notify(target, raftkv.PollSoon)
+			return
+		case pair.ModifyIndex != index: // the holder's token was raised
 			index = pair.ModifyIndex
 			continue
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(requeryDelay):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// await reads a key when its index is another one, or at once if all connections for that
-// are in use.
-func (c *Coordinator) await(ctx context.Context, key string, index uint64) (*api.KVPair, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTime)
+// awaitChange reads key once it has changed since index, or at once if too many blocking
+// queries are in flight.
+func (c *Coordinator) awaitChange(ctx context.Context, key string, index uint64) (*api.KVPair, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var options api.QueryOptions
-	if c.watches.Add(1) <= mostWatches {
-		options.WaitIndex, options.WaitTime = index, waitTime
+	if c.watches.Add(1) <= maxBlockingQueries {
+		options.WaitIndex, options.WaitTime = index, blockingWait
 	}
 	defer c.watches.Add(-1)
 	pair, _, err := c.client.KV().Get(key, options.WithContext(ctx))
 	return pair, err
 }
 
-// ended tells the waiter that what it watched is gone, unless it watches something else
-// by now. It has to look then, and is told its turn only if nobody else can have come.
-func (p *place) ended(on target, gone bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.on != on {
-		return
+// notify asks the waiter to poll after delay, unless its watch has moved on from target.
+func (sub *subscription) notify(target watchTarget, delay time.Duration) {
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if sub.watching == target {
+		sub.watching = watchTarget{}
+		sub.hints.Send(delay)
 	}
-	p.on = target{}
-	look := soon
-	if on.turn && gone {
-		look = 0
-	}
-	select {
-	case earlier := <-p.looks:
-		look = min(look, earlier)
-	default:
-	}
-	p.looks <- look
 }

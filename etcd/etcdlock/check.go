@@ -10,33 +10,33 @@ import (
 	"github.com/coreos/go-semver/semver"
 )
 
-// stragglers is how much longer than the first endpoint the others may take to answer.
-const stragglers = 100 * time.Millisecond
+// stragglerTimeout is how long Check waits for other endpoints after the first has responded.
+const stragglerTimeout = 100 * time.Millisecond
 
-// Check asks every endpoint of the client for its version, and returns one sentence
-// for each version that may end living leases (see the package's comment). An
-// endpoint that has not answered 100 ms after another one is passed over; the error is
-// not nil when none answers before ctx ends. It needs no privileges.
+// Check returns a warning for each etcd version in the cluster that can revoke live leases.
+// It ignores endpoints that have not responded 100 ms after the first one, and returns an error
+// only if none responds before ctx is done. It needs no privileges.
 func (c *Coordinator) Check(ctx context.Context) (warnings []string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	endpoints := c.client.Endpoints()
 	versions, errs := make([]string, len(endpoints)), make([]error, len(endpoints))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, endpoint := range endpoints {
-		all.Go(func() {
-			answer, err := c.client.Status(ctx, endpoint)
+		wg.Go(func() {
+			resp, err := c.client.Status(ctx, endpoint)
 			if errs[i] = err; err == nil {
-				versions[i] = answer.Version
-				time.AfterFunc(stragglers, cancel)
+				versions[i] = resp.Version
+				time.AfterFunc(stragglerTimeout, cancel)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	seen := map[string]bool{"": true}
 	for _, version := range versions {
-		if !seen[version] && endsLivingLeases(version) {
-			warnings = append(warnings, fmt.Sprintf("etcd %s may end leases that are in use when a leader wakes up that was frozen; upgrade to 3.4.31, 3.5.13 or newer", version))
+		if !seen[version] && revokesLiveLeases(version) {
+			warnings = append(warnings, "etcd "+version+" may end leases that are in use "+
+				"when a frozen leader resumes; upgrade to 3.4.31, 3.5.13 or newer")
 		}
 		seen[version] = true
 	}
@@ -46,9 +46,9 @@ func (c *Coordinator) Check(ctx context.Context) (warnings []string, err error) 
 	return warnings, nil
 }
 
-// endsLivingLeases is about https://github.com/etcd-io/etcd/pull/16822, which is in
-// the versions that Check names. A version that cannot be read is taken for a newer one.
-func endsLivingLeases(version string) bool {
+// revokesLiveLeases reports whether version lacks https://github.com/etcd-io/etcd/pull/16822.
+// A version that cannot be parsed is assumed to have the fix.
+func revokesLiveLeases(version string) bool {
 	v, err := semver.NewVersion(version)
 	if err != nil {
 		return false

@@ -372,7 +372,7 @@ func TestForeignKeysAreNotHolders(t *testing.T) {
 		_, err := c.etcd.Put(t.Context(), "piton/lock/"+name, text)
 		must(t, err)
 		_, err = c.Acquire(t.Context(), request(name, "h"))
-		if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "not one of piton's") {
+		if err == nil || errors.Is(err, piton.ErrHeld) || !strings.Contains(err.Error(), "not written by piton") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -412,7 +412,7 @@ func TestCheckNamesVersionsThatEndLivingLeases(t *testing.T) {
 	for version, want := range map[string]bool{
 		"3.3.27": true, "3.4.23": true, "3.4.30": true, "3.4.31": false, "3.5.12": true, "3.5.13": false, "3.6.0": false, "3.7.0-alpha.0": false, "4.0.0": false, "?": false,
 	} {
-		if etcdlock.EndsLivingLeases(version) != want {
+		if etcdlock.RevokesLiveLeases(version) != want {
 			t.Errorf("%s: %v; want %v", version, !want, want)
 		}
 	}
@@ -420,7 +420,7 @@ func TestCheckNamesVersionsThatEndLivingLeases(t *testing.T) {
 	answer, err := c.etcd.Status(t.Context(), c.etcd.Endpoints()[0])
 	must(t, err)
 	warnings, err := c.Check(t.Context())
-	if must(t, err); etcdlock.EndsLivingLeases(answer.Version) != (len(warnings) == 1 && strings.Contains(warnings[0], "etcd "+answer.Version+" may end")) {
+	if must(t, err); etcdlock.RevokesLiveLeases(answer.Version) != (len(warnings) == 1 && strings.Contains(warnings[0], "etcd "+answer.Version+" may end")) {
 		t.Errorf("etcd %s: %q", answer.Version, warnings)
 	}
 }

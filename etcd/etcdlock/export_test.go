@@ -1,11 +1,5 @@
 package etcdlock
 
-// EndsLivingLeases is for tests.
-var EndsLivingLeases = endsLivingLeases
+var RevokesLiveLeases = revokesLiveLeases
 
-// Subscriptions are how many the coordinator knows.
-func (c *Coordinator) Subscriptions() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.places)
-}
+func (c *Coordinator) Subscriptions() int { return c.subscriptions.Len() }

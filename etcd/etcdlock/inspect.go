@@ -3,115 +3,90 @@ package etcdlock
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
+	"slices"
+	"time"
 
 	"github.com/pitonlock/piton"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// lookups bounds how many requests of one call are out at once.
-const lookups = 64
-
-// Get implements [piton.Inspector]. Durations are in whole seconds, rounded up. A new
-// leader of etcd gives each lease its TTL again, which counts as a heartbeat.
-// A lock is held until etcd has deleted its key, up to about a second after the
-// end of a lease that was not released.
+// Get implements [piton.Inspector]. Durations are rounded up to whole seconds. A leader
+// election restarts every TTL and so counts as a heartbeat. An expired lock appears held until
+// etcd deletes its key, up to about a second later.
 func (c *Coordinator) Get(ctx context.Context, lock string) (piton.Held, bool, error) {
 	if err := piton.ValidateLock(lock); err != nil {
 		return piton.Held{}, false, err
 	}
-	held, err := c.present(ctx, lock)
-	if err != nil || held == nil {
-		return piton.Held{}, false, err
+	r, _, err := c.readRecord(ctx, lock)
+	if err != nil || r == nil {
+		return piton.Held{}, false, driver.Wrap("look up", lock, err)
 	}
-	left, age, err := c.remaining(ctx, held.lease)
-	if err != nil {
-		return piton.Held{}, false, fmt.Errorf("etcdlock: look up %q: %w", lock, err)
-	}
-	return piton.Held{Lock: lock, Token: held.token(), Owner: held.Owner, Remaining: left, HeartbeatAge: age}, left > 0, nil
+	held, err := c.describe(ctx, r)
+	return held, held.Remaining > 0, driver.Wrap("look up", lock, err)
 }
 
-// present is the present holder's record, nil when the lock is free.
-func (c *Coordinator) present(ctx context.Context, lock string) (*record, error) {
-	ctx, explain := c.reach(ctx)
-	answer, err := c.get(ctx, lockKey(lock))
-	if err = explain(err); err != nil {
-		return nil, fmt.Errorf("etcdlock: look up %q: %w", lock, err)
+// describe looks up the remaining time of a held lock. It returns the zero value if the lease
+// has ended since r was read.
+func (c *Coordinator) describe(ctx context.Context, r *record) (piton.Held, error) {
+	resp, err := hedge(ctx, c, func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
+		return c.client.TimeToLive(ctx, r.Lease)
+	})
+	if err != nil || resp.TTL < 0 {
+		return piton.Held{}, err
 	}
-	if len(answer.Kvs) == 0 {
-		return nil, nil
-	}
-	held, err := parse(answer.Kvs[0])
-	if err != nil {
-		return nil, fmt.Errorf("etcdlock: look up %q: %w", lock, err)
-	}
-	return held, nil
+	// resp.TTL is rounded down, and can exceed the granted TTL after an election.
+	return piton.Held{
+		Lock:         r.Lock,
+		Token:        r.Token(),
+		Owner:        r.Owner,
+		Remaining:    time.Duration(min(resp.TTL+1, resp.GrantedTTL)) * time.Second,
+		HeartbeatAge: time.Duration(max(resp.GrantedTTL-resp.TTL, 0)) * time.Second,
+	}, nil
 }
 
-// List implements [piton.Inspector]. It asks etcd once for the locks and once
-// for each lock how long it remains, up to 64 at a time.
+// List implements [piton.Inspector]. It sends one request for the locks, then one per lock for
+// its remaining time, up to 64 concurrently.
 func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
-	first, explain := c.reach(ctx)
-	answer, err := c.get(first, lockKey(prefix), clientv3.WithPrefix(), clientv3.WithLimit(int64(max(limit, 0))))
-	if err = explain(err); err != nil {
-		return nil, fmt.Errorf("etcdlock: list %q: %w", prefix, err)
+	resp, err := c.get(ctx, lockKey(prefix), clientv3.WithPrefix(), clientv3.WithLimit(int64(max(limit, 0))))
+	if err != nil {
+		return nil, driver.Wrap("list", prefix, err)
 	}
-	all, errs := make([]piton.Held, len(answer.Kvs)), make([]error, len(answer.Kvs))
-	each(len(all), func(i int) {
-		var held *record
-		if held, errs[i] = parse(answer.Kvs[i]); errs[i] != nil {
-			return
+	locks, errs := make([]piton.Held, len(resp.Kvs)), make([]error, len(resp.Kvs))
+	forEachConcurrently(len(locks), func(i int) {
+		var r *record
+		if r, errs[i] = parseRecord(resp.Kvs[i]); errs[i] == nil {
+			locks[i], errs[i] = c.describe(ctx, r)
 		}
-		all[i] = piton.Held{Lock: held.lock, Token: held.token(), Owner: held.Owner}
-		all[i].Remaining, all[i].HeartbeatAge, errs[i] = c.remaining(ctx, held.lease)
 	})
 	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("etcdlock: list %q: %w", prefix, err)
+		return nil, driver.Wrap("list", prefix, err)
 	}
-	held := all[:0]
-	for _, h := range all {
-		if h.Remaining > 0 { // else it has ended meanwhile
-			held = append(held, h)
-		}
-	}
-	return held, nil
+	return slices.DeleteFunc(locks, func(h piton.Held) bool { return h.Remaining <= 0 }), nil
 }
 
-// each calls f with 0 to n-1, many at a time, and returns when all have returned.
-func each(n int, f func(i int)) {
-	var all sync.WaitGroup
-	turns := make(chan struct{}, lookups)
-	for i := range n {
-		turns <- struct{}{}
-		all.Go(func() {
-			f(i)
-			<-turns
-		})
-	}
-	all.Wait()
-}
-
-// Break implements [piton.Breaker]. The holder finds out at its next renewal. Its etcd lease
-// ends by itself: the same acquisition may have the lock again, if its first answer was lost.
+// Break implements [piton.Breaker]. The holder notices at its next renewal.
 func (c *Coordinator) Break(ctx context.Context, lock string, token piton.Token) (bool, error) {
 	if err := piton.ValidateLock(lock); err != nil {
 		return false, err
 	}
-	held, err := c.present(ctx, lock)
-	if err != nil || held == nil {
-		return false, err
+	for {
+		var s state
+		var err error
+		if s.Held, _, err = c.readRecord(ctx, lock); err != nil || s.Held == nil {
+			return false, driver.Wrap("break", lock, err)
+		}
+		if s.Held.Token() != token {
+			return false, c.heldError(ctx, lock, s)
+		}
+		// The lease is not revoked: a holder that never received this grant may retry and
+		// attach a new grant to it.
+		key := lockKey(lock)
+		resp, err := c.client.Txn(ctx).If(modifiedAt(key, s.Held.Revision)).Then(clientv3.OpDelete(key)).Commit()
+		if err != nil {
+			return false, driver.Wrap("break", lock, err)
+		}
+		if resp.Succeeded {
+			return true, nil
+		}
 	}
-	if held.token() != token {
-		return false, c.refuse(ctx, lock, state{held: held})
-	}
-	unchanged := clientv3.Compare(clientv3.ModRevision(lockKey(lock)), "=", held.revision)
-	answer, err := c.client.Txn(ctx).If(unchanged).Then(clientv3.OpDelete(lockKey(lock))).Commit()
-	switch {
-	case err != nil:
-		return false, fmt.Errorf("etcdlock: break %q: %w", lock, err)
-	case !answer.Succeeded:
-		return c.Break(ctx, lock, token) // ended or lifted in between; tokens do not come again
-	}
-	return true, nil
 }

@@ -2,146 +2,139 @@ package etcdlock
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// errEnded is the answer about an etcd lease that is not there.
-var errEnded = errors.New("the etcd lease has ended")
-
-// leasing is the etcd lease of one acquisition, within one call.
-type leasing struct {
-	c      *Coordinator
-	id     clientv3.LeaseID
-	ask    time.Duration
-	ttl    time.Duration  // that etcd gives it; 0: not known yet
-	beside <-chan renewal // sent beside the first request of the call; nil: none
+// leaseID derives an acquisition's etcd lease ID from its lock and holder. A retried request
+// therefore cannot create a second lease, and cleanup need not know which requests arrived.
+func leaseID(lock, holder string) clientv3.LeaseID {
+	sum := sha256.Sum256([]byte(holder + "\x00" + lock))
+	return clientv3.LeaseID(binary.BigEndian.Uint64(sum[:])>>1 | 1) // positive and nonzero
 }
 
-func (c *Coordinator) leasing(r piton.Request) *leasing {
-	return &leasing{c: c, id: leaseOf(r.Lock, r.Holder), ask: r.TTL}
+// lease tracks an acquisition's etcd lease during one call of Acquire or Queue. The call must
+// create or renew the lease once before it returns a grant.
+type lease struct {
+	c         *Coordinator
+	id        clientv3.LeaseID
+	requested time.Duration
+	ttl       time.Duration // as granted by etcd; 0 until this call has created or renewed it
+	inFlight  chan renewal  // set by startRefresh
 }
 
-// renew sends a renewal beside the first request of the call, to save a round trip.
-func (l *leasing) renew(ctx context.Context) {
-	answer := make(chan renewal, 1)
-	l.beside = answer
-	go func() { answer <- l.c.renewLease(ctx, l.id) }()
+func (c *Coordinator) newLease(r piton.Request) *lease {
+	return &lease{c: c, id: leaseID(r.Lock, r.Holder), requested: r.TTL}
 }
 
-// start makes the lease, or starts the time of the one that an earlier call has made.
-// there says that something of the acquisition is attached to it.
-func (l *leasing) start(ctx context.Context, term uint64, there bool) (err error) {
-	if l.ttl != 0 {
-		return nil
-	}
-	if l.beside != nil {
-		answer := <-l.beside
-		l.beside = nil
-		if there || !errors.Is(answer.err, errEnded) {
-			l.ttl, err = answer.since(term)
-			return err
-		}
-	}
-	if there {
-		l.ttl, err = l.c.keepAlive(ctx, l.id, term)
-		return err
-	}
-	answer, err := ask(ctx, l.c, func(ctx context.Context) (*pb.LeaseGrantResponse, error) {
-		return l.c.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(l.id), TTL: seconds(l.ask)})
-	})
-	err = clientv3.ContextError(ctx, err)
+// startRefresh sends the renewal in the background, which saves refresh a round trip.
+func (l *lease) startRefresh(ctx context.Context) {
+	result := make(chan renewal, 1)
+	l.inFlight = result
+	go func() { result <- l.c.keepAlive(ctx, l.id) }()
+}
+
+// refresh renews the lease unless this call has already done so. See renewal.verify for term.
+func (l *lease) refresh(ctx context.Context, term uint64) (err error) {
 	switch {
-	case errors.Is(err, rpctypes.ErrLeaseExist):
-		l.ttl, err = l.c.keepAlive(ctx, l.id, term)
-	case err == nil:
-		l.ttl = time.Duration(answer.TTL) * time.Second
+	case l.inFlight != nil:
+		l.ttl, err = (<-l.inFlight).verify(term)
+		l.inFlight = nil
+	case l.ttl == 0:
+		l.ttl, err = l.c.keepAlive(ctx, l.id).verify(term)
 	}
 	return err
 }
 
-// keepAlive starts the time of a lease anew, if it has not ended, by one request.
-//
-// A leader that was replaced without noticing, frozen for example, would still
-// answer, and nobody else would know. So term is that of an answer which the
-// cluster gave since the call began, and a member of an older term does not count.
-// The leader that did renew was in office since then; whoever follows it was
-// elected after the call began, and gives each lease its whole time at that moment.
-// In which order the two answers came does not matter.
-func (c *Coordinator) keepAlive(ctx context.Context, id clientv3.LeaseID, term uint64) (time.Duration, error) {
-	return c.renewLease(ctx, id).since(term)
+// createOrRefresh is like refresh, but creates the lease if it does not exist.
+func (l *lease) createOrRefresh(ctx context.Context, term uint64) error {
+	if l.ttl != 0 || l.inFlight != nil {
+		if err := l.refresh(ctx, term); !errors.Is(err, raftkv.ErrLeaseNotFound) {
+			return err
+		}
+	}
+	seconds := int64((l.requested + time.Second - 1) / time.Second)
+	resp, err := hedge(ctx, l.c, func(ctx context.Context) (*pb.LeaseGrantResponse, error) {
+		return l.c.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(l.id), TTL: seconds})
+	})
+	switch err = clientv3.ContextError(ctx, err); {
+	case errors.Is(err, rpctypes.ErrLeaseExist):
+		return l.refresh(ctx, term)
+	case err != nil:
+		return err
+	}
+	l.ttl = time.Duration(resp.TTL) * time.Second
+	return nil
 }
 
-// renewal is a member's answer to a request to renew.
+// discard revokes the lease if this call has created or renewed it.
+func (l *lease) discard(ctx context.Context) error {
+	if l.ttl == 0 {
+		return nil
+	}
+	return l.c.revoke(ctx, l.id)
+}
+
+// renewal is one member's response to a keep-alive request.
 type renewal struct {
 	ttl  time.Duration
 	term uint64
 	err  error
 }
 
-func (r renewal) since(term uint64) (time.Duration, error) {
+// verify returns the renewed TTL if the renewal can be trusted. term must come from a
+// linearizable request made during the same call, before or after the renewal.
+//
+// Keep-alives bypass Raft, so a deposed leader can acknowledge one that its successor never
+// sees. A leader of term or later was in office after the call began, and any successor
+// restarts all TTLs when it is elected.
+func (r renewal) verify(term uint64) (time.Duration, error) {
 	if r.err == nil && r.term < term {
-		r.err = fmt.Errorf("the lease was renewed by a member in term %d, while the cluster is in %d", r.term, term)
+		return 0, fmt.Errorf("renewed by a stale member in Raft term %d, want term %d", r.term, term)
 	}
 	return r.ttl, r.err
 }
 
-func (c *Coordinator) renewLease(ctx context.Context, id clientv3.LeaseID) renewal {
-	answer, err := ask(ctx, c, func(ctx context.Context) (renewal, error) { return c.renewOnce(ctx, id), nil })
-	if err != nil {
-		return renewal{err: err}
-	}
-	return answer
-}
-
-func (c *Coordinator) renewOnce(ctx context.Context, id clientv3.LeaseID) renewal {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the stream
-	stream, err := c.leases.LeaseKeepAlive(ctx)
-	if err != nil {
-		return renewal{err: clientv3.ContextError(ctx, err)}
-	}
-	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil {
-		return renewal{err: clientv3.ContextError(ctx, err)}
-	}
-	answer, err := stream.Recv()
+// keepAlive restarts the TTL of a lease. Each request has its own stream, because a lease that
+// has just expired would block the responses behind it.
+func (c *Coordinator) keepAlive(ctx context.Context, id clientv3.LeaseID) renewal {
+	resp, err := hedge(ctx, c, func(ctx context.Context) (*pb.LeaseKeepAliveResponse, error) {
+		ctx, closeStream := context.WithCancel(ctx)
+		defer closeStream()
+		stream, err := c.leases.LeaseKeepAlive(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil {
+			return nil, err
+		}
+		return stream.Recv()
+	})
 	switch {
 	case err != nil:
 		return renewal{err: clientv3.ContextError(ctx, err)}
-	case answer.TTL <= 0:
-		return renewal{err: errEnded}
+	case resp.TTL <= 0:
+		return renewal{err: raftkv.ErrLeaseNotFound}
 	}
-	return renewal{ttl: time.Duration(answer.TTL) * time.Second, term: answer.Header.GetRaftTerm()}
+	return renewal{ttl: time.Duration(resp.TTL) * time.Second, term: resp.Header.GetRaftTerm()}
 }
 
-// revoke ends a lease and with it the key that is attached to it. What is still
-// under way and wants to attach one will fail.
+// revoke deletes a lease and its keys. Delayed writes that refer to the lease then fail.
 func (c *Coordinator) revoke(ctx context.Context, id clientv3.LeaseID) error {
-	_, err := ask(ctx, c, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) { return c.client.Revoke(ctx, id) })
+	_, err := hedge(ctx, c, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) {
+		return c.client.Revoke(ctx, id)
+	})
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return nil
 	}
 	return err
 }
-
-// remaining is the time until a lease ends unless it is renewed, 0 when it has
-// ended, and age that since its last renewal, 0 when a new leader has given it more.
-// etcd tells whole seconds, rounded down; these are rounded up.
-func (c *Coordinator) remaining(ctx context.Context, id clientv3.LeaseID) (left, age time.Duration, err error) {
-	answer, err := ask(ctx, c, func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
-		return c.client.TimeToLive(ctx, id)
-	})
-	if err != nil || answer.TTL < 0 {
-		return 0, 0, err
-	}
-	return time.Duration(min(answer.TTL+1, answer.GrantedTTL)) * time.Second, time.Duration(max(answer.GrantedTTL-answer.TTL, 0)) * time.Second, nil
-}
-
-// seconds is a TTL as etcd takes it.
-func seconds(ttl time.Duration) int64 { return int64((ttl + time.Second - 1) / time.Second) }

@@ -2,117 +2,100 @@ package etcdlock
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// claim is how long the first in the queue has to take a lock that is free before the
-// others pass it over.
-const claim = time.Second
-
-// Queue implements [piton.Queuer]. A place is a key under the etcd lease of the
-// acquisition. Each call renews it, and what remains until the next call, as the
-// answer has it, is a third of its TTL at most. A waiter that is frozen for longer than
-// that TTL, or that is passed over, gets the last place when it asks again.
+// Queue implements [piton.Queuer]. Each call renews the waiter's queue entry, so a refusal's
+// Remaining is at most a third of the TTL. A waiter goes to the back of the queue if it does
+// not call for a whole TTL, or does not claim its turn within a second while others wait.
 func (c *Coordinator) Queue(ctx context.Context, r piton.Request) (piton.Grant, error) {
-	if err := checkRequest(r); err != nil {
+	if err := driver.ValidateRequest(r); err != nil {
 		return piton.Grant{}, err
 	}
-	ctx, explain := c.reach(ctx)
+	ctx, explain := c.withDialDiagnosis(ctx)
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends a renewal whose answer was of no use
-	g, err := c.queue(ctx, r, c.placeOf(r.Lock, r.Holder))
-	if err = explain(err); err != nil && !errors.Is(err, piton.ErrHeld) {
-		return piton.Grant{}, fmt.Errorf("etcdlock: queue for %q: %w", r.Lock, err)
-	}
-	return g, err
+	defer cancel() // stops a background renewal that turned out not to be needed
+	g, err := c.queue(ctx, r, c.subscriptions.Get(waitKey(r.Lock, r.Holder)))
+	return g, driver.Wrap("queue for", r.Lock, explain(err))
 }
 
-// queue tries at once when the turn of r was told, else it reads first. Its place is
-// renewed meanwhile, so that a grant costs one round trip.
-func (c *Coordinator) queue(ctx context.Context, r piton.Request, p *place) (piton.Grant, error) {
-	s, due := p.recall()
-	me, l := asker{r.Lock, r.Holder, true, s.own}, c.leasing(r)
-	if s.own != 0 {
-		l.renew(ctx)
+func (c *Coordinator) queue(ctx context.Context, r piton.Request, sub *subscription) (piton.Grant, error) {
+	// A waiter that was notified of its turn skips the read and renews its lease in parallel,
+	// so a hand-off takes one round trip. A floor needs the current revision, however.
+	s, isTurn := sub.snapshot()
+	q := query{lock: r.Lock, holder: r.Holder, isWaiter: true, joined: s.joined}
+	l := c.newLease(r)
+	if s.joined != 0 {
+		l.startRefresh(ctx)
 	}
 	var err error
-	if !due || r.Floor > 0 { // a floor is about tokens of now
-		known := s.revision
-		if s, err = c.look(ctx, me); err == nil && s.revision < known {
-			p.begin() // a restored backup has set revisions back
+	if !isTurn || r.Floor > 0 {
+		previous := s.revision
+		if s, err = c.readState(ctx, q); err == nil && s.revision < previous {
+			sub.rewind()
 		}
 	}
+
 	for err == nil {
-		me.own = s.own
+		q.joined = s.joined
 		switch {
-		case s.heldBy(r.Holder), s.turnOf(r.Lock, r.Holder):
+		case s.canGrant(r):
 			var g piton.Grant
-			if g, s, err = c.step(ctx, r, me, s, l); g.Token != 0 {
-				p.served()
+			if g, s, err = c.tryGrant(ctx, r, q, s, l); g.Token != 0 {
+				sub.onGranted()
 				return g, nil
 			}
-		case s.own == 0:
-			s, err = c.arrive(ctx, r, me, s, l)
-		case !s.placed:
-			s, err = c.look(ctx, me)
-		case p.observe(s) >= claim:
-			s, err = c.passOver(ctx, me, s)
+		case s.joined == 0:
+			s, err = c.join(ctx, r, q, s, l)
+		case !s.aheadKnown:
+			s, err = c.readState(ctx, q)
+		case sub.observe(s) >= raftkv.ClaimTimeout:
+			s, err = c.skipFirst(ctx, q, s)
 		default:
-			return piton.Grant{}, c.wait(ctx, r, s, l, p)
+			return piton.Grant{}, c.keepWaiting(ctx, r.Lock, s, l, sub)
 		}
 	}
 	return piton.Grant{}, err
 }
 
-// arrive gives r the last place. It has none while it holds the lock, so that a request
-// that arrives late does nothing.
-func (c *Coordinator) arrive(ctx context.Context, r piton.Request, me asker, s state, l *leasing) (state, error) {
-	if err := l.start(ctx, s.term, false); err != nil {
+// join adds r to the back of the queue.
+func (c *Coordinator) join(ctx context.Context, r piton.Request, q query, s state, l *lease) (state, error) {
+	if err := l.createOrRefresh(ctx, s.term); err != nil {
 		return s, err
 	}
-	text, err := json.Marshal(value{Holder: r.Holder, Owner: r.Owner})
-	if err != nil {
-		return s, err
-	}
-	return c.change(ctx, me, clientv3.OpPut(waitKey(r.Lock, r.Holder), string(text), clientv3.WithLease(l.id)),
-		clientv3.Compare(clientv3.LeaseValue(lockKey(r.Lock)), "!=", l.id))
+	// A delayed copy of this request must not queue a waiter that holds the lock by then.
+	notHolder := clientv3.Compare(clientv3.LeaseValue(lockKey(r.Lock)), "!=", l.id)
+	return c.updateQueue(ctx, q, putWithLease(waitKey(r.Lock, r.Holder), r, 0), notHolder)
 }
 
-// passOver takes the place of the first in the queue, which has not claimed the lock.
-func (c *Coordinator) passOver(ctx context.Context, me asker, s state) (state, error) {
-	return c.change(ctx, me, clientv3.OpDelete(s.first.key),
-		clientv3.Compare(clientv3.CreateRevision(lockKey(me.lock)), "=", 0),
-		clientv3.Compare(clientv3.CreateRevision(s.first.key), "=", s.first.created))
+// skipFirst removes the first waiter, unless the lock was taken or the waiter has rejoined.
+func (c *Coordinator) skipFirst(ctx context.Context, q query, s state) (state, error) {
+	return c.updateQueue(ctx, q, clientv3.OpDelete(s.First.Key),
+		absent(lockKey(q.lock)), createdAt(s.First.Key, s.First.Revision))
 }
 
-// change writes to the queue if the conditions hold, and returns the state afterwards.
-func (c *Coordinator) change(ctx context.Context, me asker, write clientv3.Op, conditions ...clientv3.Cmp) (state, error) {
-	reads := me.reads()
-	answer, err := c.commit(ctx, conditions, append([]clientv3.Op{write}, reads...), reads)
+// updateQueue applies write if the conditions hold, and returns the resulting state either way.
+func (c *Coordinator) updateQueue(ctx context.Context, q query, write clientv3.Op, conditions ...clientv3.Cmp) (state, error) {
+	reads := q.reads()
+	resp, err := c.commit(ctx, conditions, append([]clientv3.Op{write}, reads...), reads)
 	if err != nil {
 		return state{}, err
 	}
-	return me.stateOf(answer)
+	return q.parse(resp)
 }
 
-// wait is the answer to one who has to wait on.
-func (c *Coordinator) wait(ctx context.Context, r piton.Request, s state, l *leasing, p *place) error {
-	p.follow(s)
-	if err := l.start(ctx, s.term, true); err != nil {
+// keepWaiting updates the waiter's watches, renews its entry and returns its refusal.
+func (c *Coordinator) keepWaiting(ctx context.Context, lock string, s state, l *lease, sub *subscription) error {
+	signal(sub.updated)
+	if err := l.refresh(ctx, s.term); err != nil {
 		return err
 	}
-	held := c.refuse(ctx, r.Lock, s)
-	if s.held == nil {
-		held.Remaining = max(claim-p.observe(s), time.Millisecond)
-	} else if held.Remaining < claim {
-		held.Remaining = claim // its end is told
-	}
-	held.Remaining = min(held.Remaining, l.ttl/3)
-	return held
+	refusal := c.heldError(ctx, lock, s)
+	// The watch reports an expiry, so there is no need to poll rapidly just before one.
+	whileHeld := max(refusal.Remaining, raftkv.ClaimTimeout)
+	refusal.Remaining = s.PollDelay(whileHeld, sub.observe(s), l.ttl)
+	return refusal
 }

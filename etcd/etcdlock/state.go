@@ -1,163 +1,140 @@
 package etcdlock
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/json"
-	"fmt"
+	"context"
 	"strconv"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/raftkv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
-	lockPrefix = "piton/lock/"
-	waitPrefix = "piton/wait/"
-	offsetKey  = "piton/offset"
-	farPrefix  = "piton/offset/" // of one lock
-
-	// farToken is where a floor is held against its lock alone: the offset of all
-	// locks would use up everybody's numbers. Ten thousand writes a second come there
-	// after half a century, milliseconds since 1970 after five centuries.
-	farToken = piton.Token(1) << 44
+	lockPrefix   = "piton/lock/"
+	waitPrefix   = "piton/wait/"
+	offsetPrefix = "piton/offset/"
 )
 
 func lockKey(lock string) string { return lockPrefix + lock }
 
-// waitKey is the place of one who waits. No name and no holder has a zero byte, so that
-// the keys of one lock's queue are those between its name with a zero byte and with a one.
 func waitKey(lock, holder string) string { return waitPrefix + lock + "\x00" + holder }
 
-func queueOf(lock string) (begin, end string) {
+// queueRange returns the key range of a lock's queue. Lock names contain no zero byte, so the
+// range includes no other lock's entries.
+func queueRange(lock string) (begin, end string) {
 	return waitPrefix + lock + "\x00", waitPrefix + lock + "\x01"
 }
 
-// leaseOf is the id of the etcd lease of an acquisition. As it follows from lock
-// and holder, a request that is sent again cannot make a second lease, and
-// whatever a holder has can be ended without knowing how far its requests came.
-func leaseOf(lock, holder string) clientv3.LeaseID {
-	sum := sha256.Sum256([]byte(holder + "\x00" + lock)) // neither has a zero byte
-	return clientv3.LeaseID(binary.BigEndian.Uint64(sum[:])>>1 | 1)
-}
+type record = raftkv.Record[clientv3.LeaseID]
 
-// value is what a lock's key holds, and that of a place in its queue, as JSON.
-type value struct {
-	Holder string `json:"holder"`
-	Owner  string `json:"owner,omitempty"`
-	Offset int64  `json:"offset,omitempty"` // what makes the token of the key's revision
-}
-
-// record is a lock's key.
-type record struct {
-	value
-	lock     string
-	revision int64 // of the write that granted
-	lease    clientv3.LeaseID
-}
-
-func (r *record) token() piton.Token { return piton.Token(r.revision + r.Offset) }
-
-func parse(kv *mvccpb.KeyValue) (*record, error) {
-	r := &record{lock: string(kv.Key[len(lockPrefix):]), revision: kv.ModRevision, lease: clientv3.LeaseID(kv.Lease)}
-	if err := json.Unmarshal(kv.Value, &r.value); err != nil || r.Holder == "" {
-		return nil, fmt.Errorf("the key %q is not one of piton's: its value is %.100q", kv.Key, kv.Value)
+// parseRecord parses a lock key. It returns nil if kv is nil.
+func parseRecord(kv *mvccpb.KeyValue) (*record, error) {
+	if kv == nil {
+		return nil, nil
 	}
-	return r, nil
+	r := &record{
+		Lock:     string(kv.Key[len(lockPrefix):]),
+		Created:  kv.CreateRevision,
+		Revision: kv.ModRevision,
+		Lease:    clientv3.LeaseID(kv.Lease),
+	}
+	return r, r.Decode(string(kv.Key), kv.Value)
 }
 
-// offset is a number that is added to revisions; it only grows.
-type offset struct {
-	amount   int64
-	revision int64 // of its key, 0 when there is none
+// readRecord returns the lock's record, or nil if it is free, and the current Raft term.
+func (c *Coordinator) readRecord(ctx context.Context, lock string) (held *record, term uint64, err error) {
+	resp, err := c.get(ctx, lockKey(lock))
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(resp.Kvs) > 0 {
+		held, err = parseRecord(resp.Kvs[0])
+	}
+	return held, resp.Header.RaftTerm, err
 }
 
-// waiter is a place in a lock's queue.
-type waiter struct {
-	key     string
-	created int64 // the revision at which it came; who came first is first
-	owner   string
-}
-
-func waiterOf(kv *mvccpb.KeyValue) *waiter {
-	var v value
-	_ = json.Unmarshal(kv.Value, &v) // whoever it is, it is passed over when it does not claim
-	return &waiter{key: string(kv.Key), created: kv.CreateRevision, owner: v.Owner}
-}
-
-// state is what decides about a lock, as one moment had it.
+// state is a lock and its queue at one revision of the store.
 type state struct {
-	revision int64  // of the store
-	term     uint64 // of the member that answered
-	held     *record
-	all, far offset
-	first    *waiter // of the queue; nil: nobody waits
+	raftkv.State[clientv3.LeaseID]
+	revision int64
+	term     uint64 // Raft term of the member that responded
 
-	// Of the one who asks as a waiter:
-	own    int64    // the revision at which it came; 0: it has no place
-	ahead  []string // the two places before it, the nearer one first
-	placed bool     // ahead is known
+	// The remaining fields are read only for waiters.
+	joined     int64    // revision of the waiter's queue entry, or 0 if it has none
+	ahead      []string // keys of up to two entries before it, nearest first
+	aheadKnown bool     // false if the query's joined was out of date
 }
 
-// asker is who reads a state. Only a waiter reads about its own place.
-type asker struct {
+// canGrant reports whether r's holder already has the lock or may take it now.
+func (s state) canGrant(r piton.Request) bool {
+	return s.Held.IsHeldBy(r.Holder) || s.IsTurnOf(waitKey(r.Lock, r.Holder))
+}
+
+// A query reads the state of a lock on behalf of one holder.
+type query struct {
 	lock, holder string
-	waits        bool
-	own          int64 // as far as is known
+	isWaiter     bool
+	joined       int64 // last known value of state.joined
 }
 
-// reads are the requests whose answers make a state.
-func (a asker) reads() []clientv3.Op {
-	begin, end := queueOf(a.lock)
+// Positions of the operations in query.reads.
+const (
+	readLock = iota
+	readGlobalOffset
+	readLockOffset
+	readFirstWaiter
+	readOwnEntry
+	readEntriesAhead
+)
+
+func (q query) reads() []clientv3.Op {
+	begin, end := queueRange(q.lock)
 	ops := []clientv3.Op{
-		clientv3.OpGet(lockKey(a.lock)), clientv3.OpGet(offsetKey), clientv3.OpGet(farPrefix + a.lock),
+		clientv3.OpGet(lockKey(q.lock)),
+		clientv3.OpGet(raftkv.GlobalOffsetKey),
+		clientv3.OpGet(offsetPrefix + q.lock),
 		clientv3.OpGet(begin, append(clientv3.WithFirstCreate(), clientv3.WithRange(end))...),
 	}
-	if !a.waits {
+	if !q.isWaiter {
 		return ops
 	}
-	before := []clientv3.OpOption{
-		clientv3.WithRange(end), clientv3.WithKeysOnly(), clientv3.WithMaxCreateRev(a.own),
-		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend), clientv3.WithLimit(3),
-	}
-	return append(ops, clientv3.OpGet(waitKey(a.lock, a.holder), clientv3.WithKeysOnly()), clientv3.OpGet(begin, before...))
+	return append(ops,
+		clientv3.OpGet(waitKey(q.lock, q.holder), clientv3.WithKeysOnly()),
+		// The waiter's own entry and the two before it, newest first.
+		clientv3.OpGet(begin, clientv3.WithRange(end), clientv3.WithKeysOnly(),
+			clientv3.WithMaxCreateRev(q.joined), clientv3.WithLimit(3),
+			clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend)))
 }
 
-// stateOf reads a state from the last answers of a transaction.
-func (a asker) stateOf(answer *clientv3.TxnResponse) (state, error) {
-	s := state{revision: answer.Header.Revision, term: answer.Header.RaftTerm}
-	responses := answer.Responses[len(answer.Responses)-len(a.reads()):]
-	var err error
-	if kv := found(responses[0]); kv != nil {
-		if s.held, err = parse(kv); err != nil {
-			return s, err
-		}
+// parse extracts the state from a transaction that ended with q.reads.
+func (q query) parse(resp *clientv3.TxnResponse) (s state, err error) {
+	s.revision, s.term = resp.Header.Revision, resp.Header.RaftTerm
+	results := resp.Responses[len(resp.Responses)-len(q.reads()):]
+	if s.Held, err = parseRecord(firstKV(results[readLock])); err != nil {
+		return s, err
 	}
-	for i, o := range []*offset{&s.all, &s.far} {
-		kv := found(responses[1+i])
-		if kv == nil {
-			continue
-		}
-		o.revision = kv.ModRevision
-		if o.amount, err = strconv.ParseInt(string(kv.Value), 10, 64); err != nil {
-			return s, fmt.Errorf("the key %q is not one of piton's: %w", kv.Key, err)
-		}
+	s.Offsets = raftkv.NewOffsets(offsetPrefix + q.lock)
+	if err := parseOffset(&s.Offsets.Global, results[readGlobalOffset]); err != nil {
+		return s, err
 	}
-	if kv := found(responses[3]); kv != nil {
-		s.first = waiterOf(kv)
+	if err := parseOffset(&s.Offsets.PerLock, results[readLockOffset]); err != nil {
+		return s, err
 	}
-	if !a.waits {
+	if kv := firstKV(results[readFirstWaiter]); kv != nil {
+		s.First = raftkv.ParseWaiter(string(kv.Key), kv.Value, kv.CreateRevision, clientv3.LeaseID(kv.Lease))
+	}
+	if !q.isWaiter {
 		return s, nil
 	}
-	if kv := found(responses[4]); kv != nil {
-		s.own = kv.CreateRevision
+	if kv := firstKV(results[readOwnEntry]); kv != nil {
+		s.joined = kv.CreateRevision
 	}
-	for i, kv := range responses[5].GetResponseRange().GetKvs() {
+	for i, kv := range results[readEntriesAhead].GetResponseRange().GetKvs() {
 		switch {
-		case kv.CreateRevision == s.own:
-			s.placed = i == 0
+		case kv.CreateRevision == s.joined:
+			s.aheadKnown = i == 0
 		case len(s.ahead) < 2:
 			s.ahead = append(s.ahead, string(kv.Key))
 		}
@@ -165,74 +142,78 @@ func (a asker) stateOf(answer *clientv3.TxnResponse) (state, error) {
 	return s, nil
 }
 
-// heldBy reports whether holder has the lock.
-func (s state) heldBy(holder string) bool { return s.held != nil && s.held.Holder == holder }
-
-// turnOf reports whether the lock is free and nobody came before holder.
-func (s state) turnOf(lock, holder string) bool {
-	return s.held == nil && (s.first == nil || s.first.key == waitKey(lock, holder))
+func parseOffset(offset *raftkv.Offset, result *pb.ResponseOp) error {
+	if kv := firstKV(result); kv != nil {
+		return offset.Decode(kv.Value, kv.ModRevision)
+	}
+	return nil
 }
 
-// found is the key that one request of a transaction has read; nil: there is none.
-func found(r *pb.ResponseOp) *mvccpb.KeyValue {
-	if kvs := r.GetResponseRange().GetKvs(); len(kvs) > 0 {
+// firstKV returns the first key that an operation read, or nil.
+func firstKV(result *pb.ResponseOp) *mvccpb.KeyValue {
+	if kvs := result.GetResponseRange().GetKvs(); len(kvs) > 0 {
 		return kvs[0]
 	}
 	return nil
 }
 
-// step is one transaction that grants a lock, if the state is still the same.
-type step struct {
+func (c *Coordinator) readState(ctx context.Context, q query) (state, error) {
+	resp, err := c.commit(ctx, nil, q.reads(), nil)
+	if err != nil {
+		return state{}, err
+	}
+	return q.parse(resp)
+}
+
+// grantTxn is a transaction that grants a lock if the state it was planned from is current.
+type grantTxn struct {
 	conditions []clientv3.Cmp
 	writes     []clientv3.Op
-	offset     int64 // added to the transaction's revision it makes the token
+	offset     int64 // the token is the transaction's revision plus offset
 }
 
-// grant plans the write that gives the lock to r: a key that was not there, or a
-// new revision of r's own. Its token will be above the floor, since the revision
-// of the write is above that of the state.
-func (s state) grant(r piton.Request) (step, error) {
-	t := step{offset: max(s.all.amount, s.far.amount)}
-	revision := int64(0)
-	if s.held != nil {
-		revision = s.held.revision
-	}
-	t.conditions = []clientv3.Cmp{
-		clientv3.Compare(clientv3.ModRevision(lockKey(r.Lock)), "=", revision),
-		clientv3.Compare(clientv3.ModRevision(offsetKey), "=", s.all.revision),
-		clientv3.Compare(clientv3.ModRevision(farPrefix+r.Lock), "=", s.far.revision),
-	}
-	if s.held == nil {
-		s.inTurn(&t, r.Lock)
-	}
-	if need := int64(r.Floor) - s.revision; need > t.offset {
-		t.offset = need
-		key := offsetKey
-		if r.Floor >= farToken {
-			key = farPrefix + r.Lock
-		}
-		t.writes = append(t.writes, clientv3.OpPut(key, strconv.FormatInt(need, 10)))
-	}
-	if t.offset >= int64(piton.MaxToken)-s.revision {
-		return t, fmt.Errorf("no token of %q is left: the store's revision is %d, its offset %d; want a sum below %d", r.Lock, s.revision, t.offset, piton.MaxToken)
-	}
-	text, err := json.Marshal(value{Holder: r.Holder, Owner: r.Owner, Offset: t.offset})
+// planGrant returns the transaction that creates the lock key for r, or rewrites it to raise
+// the token. s.canGrant(r) must be true.
+func (s state) planGrant(r piton.Request) (grantTxn, error) {
+	offset, storeAt, err := s.Offsets.Next(r.Floor, s.revision)
 	if err != nil {
-		return t, err
+		return grantTxn{}, err
 	}
-	t.writes = append(t.writes, clientv3.OpPut(lockKey(r.Lock), string(text), clientv3.WithLease(leaseOf(r.Lock, r.Holder))))
-	return t, nil
+	key := lockKey(r.Lock)
+	txn := grantTxn{offset: offset}
+	switch {
+	case s.Held != nil:
+		txn.conditions = []clientv3.Cmp{modifiedAt(key, s.Held.Revision)}
+	case s.First != nil:
+		// r is the first waiter, and stays first for as long as its entry exists.
+		txn.conditions = []clientv3.Cmp{absent(key), createdAt(s.First.Key, s.First.Revision)}
+		txn.writes = []clientv3.Op{clientv3.OpDelete(s.First.Key)}
+	default:
+		begin, end := queueRange(r.Lock)
+		txn.conditions = []clientv3.Cmp{absent(key), absent(begin).WithRange(end)}
+	}
+	txn.conditions = append(txn.conditions,
+		modifiedAt(s.Offsets.Global.Key, s.Offsets.Global.Revision),
+		modifiedAt(s.Offsets.PerLock.Key, s.Offsets.PerLock.Revision))
+	if storeAt != "" {
+		txn.writes = append(txn.writes, clientv3.OpPut(storeAt, strconv.FormatInt(offset, 10)))
+	}
+	txn.writes = append(txn.writes, putWithLease(key, r, offset))
+	return txn, nil
 }
 
-// inTurn makes it a condition that nobody waits, or takes the place of the first, who gets
-// the lock, from the queue. Who was the first is so for as long as its place is there,
-// since those who come later have greater revisions.
-func (s state) inTurn(t *step, lock string) {
-	if s.first == nil {
-		begin, end := queueOf(lock)
-		t.conditions = append(t.conditions, clientv3.Compare(clientv3.CreateRevision(begin), "=", 0).WithRange(end))
-		return
-	}
-	t.conditions = append(t.conditions, clientv3.Compare(clientv3.CreateRevision(s.first.key), "=", s.first.created))
-	t.writes = append(t.writes, clientv3.OpDelete(s.first.key))
+// putWithLease writes a lock key or a queue entry that is attached to r's lease.
+func putWithLease(key string, r piton.Request, offset int64) clientv3.Op {
+	value := raftkv.Value{Holder: r.Holder, Owner: r.Owner, Offset: offset}
+	return clientv3.OpPut(key, string(value.Encode()), clientv3.WithLease(leaseID(r.Lock, r.Holder)))
 }
+
+func modifiedAt(key string, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+}
+
+func createdAt(key string, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.CreateRevision(key), "=", revision)
+}
+
+func absent(key string) clientv3.Cmp { return createdAt(key, 0) }
