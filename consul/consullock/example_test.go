@@ -12,7 +12,7 @@ import (
 
 func Example() {
 	ctx := context.Background()
-	client, err := api.NewClient(api.DefaultConfig()) // of the agent on this machine
+	client, err := api.NewClient(api.DefaultConfig()) // the local agent
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	locker, err := piton.New(coordinator) // piton.WithGuards(...): a restored snapshot forgets, the storage does not
+	locker, err := piton.New(coordinator) // add piton.WithGuards to fence your storage
 	if err != nil {
 		log.Fatal(err)
 	}

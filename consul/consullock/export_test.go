@@ -1,4 +1,3 @@
 package consullock
 
-// Escape is for tests.
 var Escape = escape

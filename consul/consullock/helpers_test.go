@@ -4,26 +4,27 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/consul/api"
-	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/consul/consullock"
+	. "github.com/pitonlock/piton/internal/raftkv/raftkvtest"
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// client is a coordinator with connections of its own, as a process has it.
+// client is a coordinator with its own connections. It implements raftkvtest.Client.
 type client struct {
 	*consullock.Coordinator
 	consul    *api.Client
-	transport *http.Transport
+	transport interceptedTransport
 }
 
 func (c client) Close() error {
@@ -32,13 +33,8 @@ func (c client) Close() error {
 }
 
 func connect(addr string) (client, error) {
-	transport := &http.Transport{}
-	return connectBy(addr, transport, transport)
-}
-
-// connectBy is connect with trips that a test has to do with.
-func connectBy(addr string, transport *http.Transport, trips http.RoundTripper) (client, error) {
-	consul, err := api.NewClient(&api.Config{Address: addr, HttpClient: &http.Client{Transport: trips}})
+	transport := interceptedTransport{&http.Transport{}}
+	consul, err := api.NewClient(&api.Config{Address: addr, HttpClient: &http.Client{Transport: transport}})
 	if err != nil {
 		return client{}, err
 	}
@@ -46,149 +42,100 @@ func connectBy(addr string, transport *http.Transport, trips http.RoundTripper) 
 	return client{c, consul, transport}, err
 }
 
-func open(tb testing.TB, addr string) client {
-	tb.Helper()
+func open(t *testing.T, addr string) client {
+	t.Helper()
 	c, err := connect(addr)
-	must(tb, err)
-	tb.Cleanup(func() { must(tb, c.Close()) })
+	Must(t, err)
+	t.Cleanup(c.transport.CloseIdleConnections)
 	return c
 }
 
-// fresh is a coordinator on a server of the test's own.
-func fresh(tb testing.TB) (client, *servertest.Consul) {
-	tb.Helper()
-	server := servertest.StartConsul(tb)
-	c := open(tb, server.Addr())
-	must(tb, c.Release(tb.Context(), grant(tb, c, request("first", "h")))) // the node of the sessions is there
-	return c, server
+// startParallel marks the test as parallel and gives it its own server.
+func startParallel(t *testing.T, args ...string) client {
+	t.Helper()
+	t.Parallel()
+	return open(t, servertest.StartConsul(t, args...).Addr())
 }
 
-func request(lock, holder string) piton.Request {
-	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: time.Minute}
+var requestKinds = map[string]string{
+	"/v1/txn":              Txn,
+	"/v1/kv/":              Get,
+	"/v1/session/create":   Create,
+	"/v1/session/renew/":   Renew,
+	"/v1/session/destroy/": Revoke,
 }
 
-func grant(tb testing.TB, c piton.Coordinator, r piton.Request) piton.Grant {
-	tb.Helper()
-	g, err := c.Acquire(context.Background(), r)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return g
-}
+type interceptedTransport struct{ *http.Transport }
 
-func must(tb testing.TB, errs ...error) {
-	tb.Helper()
-	if err := errors.Join(errs...); err != nil {
-		tb.Fatal(err)
-	}
-}
-
-func wantLost(tb testing.TB, err error, reason piton.Reason, by piton.Token) {
-	tb.Helper()
-	var lost *piton.LostError
-	if !errors.As(err, &lost) || lost.Reason != reason || lost.By != by {
-		tb.Errorf("got %v; want lost: %s by %d", err, reason, by)
-	}
-}
-
-// queued is a waiter that has a place in the queue; it does not look by itself.
-func queued(tb testing.TB, c client, lock, holder string) (looks <-chan time.Duration) {
-	tb.Helper()
-	looks, stop, err := c.Turns(context.Background(), lock, holder)
-	must(tb, err)
-	tb.Cleanup(stop)
-	wantHeld(tb, c, request(lock, holder))
-	return looks
-}
-
-// wantHeld asks as one who waits, and has to wait on.
-func wantHeld(tb testing.TB, c client, r piton.Request) (held *piton.HeldError) {
-	tb.Helper()
-	_, err := c.Queue(context.Background(), r)
-	if !errors.As(err, &held) {
-		tb.Fatalf("queue: %v; want it held", err)
-	}
-	return held
-}
-
-func wantLook(tb testing.TB, looks <-chan time.Duration, want time.Duration) {
-	tb.Helper()
-	select {
-	case got := <-looks:
-		if got != want {
-			tb.Errorf("told to look after %v; want %v", got, want)
+func (t interceptedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	kind := Other
+	for prefix, k := range requestKinds {
+		if strings.HasPrefix(r.URL.Path, prefix) {
+			kind = k
 		}
-	case <-time.After(10 * time.Second):
-		tb.Error("nothing was told")
 	}
+	var resp *http.Response
+	err := Intercept(r.Context(), kind, func(ctx context.Context) (err error) {
+		resp, err = t.Transport.RoundTrip(r.WithContext(ctx))
+		return err
+	})
+	if err != nil && resp != nil {
+		return nil, errors.Join(err, resp.Body.Close())
+	}
+	return resp, err
 }
 
-func wantNoLook(tb testing.TB, looks <-chan time.Duration, because string) {
-	tb.Helper()
-	select {
-	case look := <-looks:
-		tb.Errorf("told to look after %v because of %s", look, because)
-	case <-time.After(300 * time.Millisecond):
-	}
-}
+var consistent = &api.QueryOptions{RequireConsistent: true}
 
-// queue is who waits for a lock, the first one first.
-func (c client) queue(tb testing.TB, lock string) (holders []string) {
-	tb.Helper()
-	prefix := "piton/lock/" + consullock.Escape(lock) + "/wait-"
-	all, _, err := c.consul.KV().List(prefix, &api.QueryOptions{RequireConsistent: true})
-	must(tb, err)
-	slices.SortFunc(all, func(a, b *api.KVPair) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) })
-	for _, pair := range all {
+func lockDir(lock string) string { return "piton/lock/" + consullock.Escape(lock) }
+
+func (c client) Waiters(t *testing.T, lock string) (holders []string) {
+	prefix := lockDir(lock) + "/wait-"
+	pairs, _, err := c.consul.KV().List(prefix, consistent)
+	Must(t, err)
+	slices.SortFunc(pairs, func(a, b *api.KVPair) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) })
+	for _, pair := range pairs {
 		holders = append(holders, strings.TrimPrefix(pair.Key, prefix))
 	}
 	return holders
 }
 
-func wantQueue(tb testing.TB, c client, lock string, want ...string) {
-	tb.Helper()
-	if got := c.queue(tb, lock); !slices.Equal(got, want) {
-		tb.Errorf("%q wait; want %q", got, want)
-	}
+func (c client) Leases(t *testing.T) int {
+	sessions, _, err := c.consul.Session().List(consistent)
+	Must(t, err)
+	return len(sessions)
 }
 
-func giveUp(tb testing.TB, c client, lock, holder string) {
-	tb.Helper()
-	err := c.Release(tb.Context(), piton.Grant{Fence: piton.Fence{Lock: lock, Holder: holder}})
-	if err != nil && !errors.Is(err, piton.ErrLost) {
-		tb.Fatal(err)
-	}
-}
-
-func locker(tb testing.TB, c piton.Coordinator, opts ...piton.Option) *piton.Locker {
-	tb.Helper()
-	l, err := piton.New(c, opts...)
-	must(tb, err)
-	tb.Cleanup(func() { must(tb, l.Close(context.Background())) })
-	return l
-}
-
-func wantSessions(tb testing.TB, c client, want int) {
-	tb.Helper()
-	all, _, err := c.consul.Session().List(&api.QueryOptions{RequireConsistent: true})
-	if err != nil || len(all) != want {
-		tb.Errorf("%d sessions, %v; want %d", len(all), err, want)
-	}
-}
-
-// kept counts the keys without a session that are kept for locks whose names
-// contain part.
-func (c client) kept(ctx context.Context, part string) (n int, err error) {
-	all, _, err := c.consul.KV().List("piton/", (&api.QueryOptions{RequireConsistent: true}).WithContext(ctx))
-	if err != nil {
-		return 0, err
-	}
-	for _, pair := range all {
+func (c client) PermanentKeys(ctx context.Context, part string) (n int, err error) {
+	pairs, _, err := c.consul.KV().List("piton/", consistent.WithContext(ctx))
+	for _, pair := range pairs {
 		if pair.Session == "" && strings.Contains(pair.Key, consullock.Escape(part)) {
 			n++
 		}
 	}
-	return n, nil
+	return n, err
 }
 
-func write(ctx context.Context) *api.WriteOptions { return new(api.WriteOptions).WithContext(ctx) }
+func (c client) Revision(t *testing.T, lock string) int64 {
+	pair, _, err := c.consul.KV().Get(lockDir(lock)+"/holder", consistent)
+	Must(t, err)
+	return int64(pair.ModifyIndex)
+}
+
+func (c client) Writes(t *testing.T) int {
+	self, err := c.consul.Agent().Self()
+	Must(t, err)
+	raft, _ := self["Stats"]["raft"].(map[string]any)
+	n, err := strconv.Atoi(fmt.Sprint(raft["last_log_index"]))
+	Must(t, err)
+	return n
+}
+
+func (c client) PutLock(t *testing.T, lock, value string) {
+	session, _, err := c.consul.Session().CreateNoChecks(&api.SessionEntry{Node: "piton-locks", TTL: "60s"}, nil)
+	Must(t, err)
+	pair := &api.KVPair{Key: lockDir(lock) + "/holder", Value: []byte(value), Session: session}
+	if ok, _, err := c.consul.KV().Acquire(pair, nil); !ok || err != nil {
+		t.Fatalf("KV.Acquire = %v, %v, want true", ok, err)
+	}
+}

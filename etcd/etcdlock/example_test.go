@@ -15,7 +15,7 @@ func Example() {
 	ctx := context.Background()
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{"http://10.0.0.1:2379", "http://10.0.0.2:2379", "http://10.0.0.3:2379"},
-		// A member that is frozen or cut off is left after 13 s.
+		// Drop the connection to a frozen or partitioned member after 13 s.
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
 	})
 	if err != nil {
@@ -26,7 +26,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	locker, err := piton.New(coordinator) // piton.WithGuards(...): a restored backup forgets, the storage does not
+	locker, err := piton.New(coordinator) // add piton.WithGuards to fence your storage
 	if err != nil {
 		log.Fatal(err)
 	}

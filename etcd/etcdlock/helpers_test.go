@@ -1,15 +1,16 @@
 package etcdlock_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
+	"path"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/etcd/etcdlock"
+	. "github.com/pitonlock/piton/internal/raftkv/raftkvtest"
 	"github.com/pitonlock/piton/internal/servertest"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -18,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// client is a coordinator with a connection of its own, as a process has it.
+// client is a coordinator with its own connection. It implements raftkvtest.Client.
 type client struct {
 	*etcdlock.Coordinator
 	etcd *clientv3.Client
@@ -26,8 +27,10 @@ type client struct {
 
 func (c client) Close() error { return c.etcd.Close() }
 
-func connect(endpoint string, opts ...grpc.DialOption) (client, error) {
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), DialOptions: opts})
+func connect(addr string, opts ...grpc.DialOption) (client, error) {
+	opts = append(opts, grpc.WithChainUnaryInterceptor(interceptUnary),
+		wrapStreams(func(s grpc.ClientStream) grpc.ClientStream { return interceptedStream{s} }))
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop(), DialOptions: opts})
 	if err != nil {
 		return client{}, err
 	}
@@ -35,102 +38,95 @@ func connect(endpoint string, opts ...grpc.DialOption) (client, error) {
 	return client{c, etcd}, err
 }
 
-func dial(tb testing.TB, endpoint string, opts ...grpc.DialOption) client {
-	tb.Helper()
-	c, err := connect(endpoint, opts...)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := c.Close(); err != nil && !errors.Is(err, context.Canceled) {
-			tb.Error(err)
+func open(t *testing.T, addr string, opts ...grpc.DialOption) client {
+	t.Helper()
+	c, err := connect(addr, opts...)
+	Must(t, err)
+	t.Cleanup(func() {
+		if err := c.Close(); !errors.Is(err, context.Canceled) {
+			Must(t, err)
 		}
 	})
 	return c
 }
 
-func open(tb testing.TB, endpoint string) client {
-	tb.Helper()
-	return dial(tb, endpoint)
+// startParallel marks the test as parallel and gives it its own server.
+func startParallel(t *testing.T) (client, *servertest.Etcd) {
+	t.Helper()
+	t.Parallel()
+	server := servertest.StartEtcd(t)
+	return open(t, server.Addr()), server
 }
 
-// fresh is a coordinator on a server of the test's own.
-func fresh(tb testing.TB) (client, *servertest.Etcd) {
-	tb.Helper()
-	server := servertest.StartEtcd(tb)
-	return open(tb, server.Endpoint()), server
+var requestKinds = map[string]string{"Txn": Txn, "Range": Get, "LeaseGrant": Create, "LeaseRevoke": Revoke}
+
+func interceptUnary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	return Intercept(ctx, cmp.Or(requestKinds[path.Base(method)], Other), func(ctx context.Context) error {
+		return invoke(ctx, method, req, reply, cc, opts...)
+	})
 }
 
-func request(lock, holder string) piton.Request {
-	return piton.Request{Lock: lock, Holder: holder, Owner: "owner of " + holder, TTL: time.Minute}
+type interceptedStream struct{ grpc.ClientStream }
+
+func (s interceptedStream) SendMsg(m any) error {
+	return Intercept(s.Context(), Other, func(context.Context) error { return s.ClientStream.SendMsg(m) })
 }
 
-func grant(tb testing.TB, c piton.Coordinator, r piton.Request) piton.Grant {
-	tb.Helper()
-	g, err := c.Acquire(context.Background(), r)
-	if err != nil {
-		tb.Fatal(err)
+func wrapStreams(wrap func(grpc.ClientStream) grpc.ClientStream) grpc.DialOption {
+	return grpc.WithChainStreamInterceptor(func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, streamer grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := streamer(ctx, desc, cc, method, opts...)
+		return wrap(stream), err
+	})
+}
+
+func (c client) get(t *testing.T, key string, opts ...clientv3.OpOption) *clientv3.GetResponse {
+	t.Helper()
+	resp, err := c.etcd.Get(t.Context(), key, opts...)
+	Must(t, err)
+	return resp
+}
+
+func (c client) Waiters(t *testing.T, lock string) (holders []string) {
+	prefix := "piton/wait/" + lock + "\x00"
+	byArrival := clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend)
+	for _, kv := range c.get(t, prefix, clientv3.WithPrefix(), byArrival).Kvs {
+		holders = append(holders, strings.TrimPrefix(string(kv.Key), prefix))
 	}
-	return g
+	return holders
 }
 
-func must(tb testing.TB, errs ...error) {
-	tb.Helper()
-	if err := errors.Join(errs...); err != nil {
-		tb.Fatal(err)
-	}
+func (c client) Leases(t *testing.T) int {
+	resp, err := c.etcd.Leases(t.Context())
+	Must(t, err)
+	return len(resp.Leases)
 }
 
-func wantLost(tb testing.TB, err error, reason piton.Reason, by piton.Token) {
-	tb.Helper()
-	var lost *piton.LostError
-	if !errors.As(err, &lost) || lost.Reason != reason || lost.By != by {
-		tb.Errorf("got %v; want lost: %s by %d", err, reason, by)
-	}
-}
-
-// queued leaves a place in the queue of a lock that is held.
-func queued(tb testing.TB, c client, lock, holder string) (looks <-chan time.Duration) {
-	tb.Helper()
-	looks, stop, err := c.Turns(context.Background(), lock, holder)
-	must(tb, err)
-	tb.Cleanup(stop)
-	wantHeld(tb, c, request(lock, holder))
-	return looks
-}
-
-// wantHeld asks as one who waits, and has to wait on.
-func wantHeld(tb testing.TB, c client, r piton.Request) (held *piton.HeldError) {
-	tb.Helper()
-	_, err := c.Queue(context.Background(), r)
-	if !errors.As(err, &held) {
-		tb.Fatalf("queue: %v; want it held", err)
-	}
-	return held
-}
-
-func wantLook(tb testing.TB, looks <-chan time.Duration, want time.Duration) {
-	tb.Helper()
-	select {
-	case got := <-looks:
-		if got != want {
-			tb.Errorf("told to look after %v; want %v", got, want)
-		}
-	case <-time.After(10 * time.Second):
-		tb.Error("nothing was told")
-	}
-}
-
-// kept counts the keys without a lease whose names contain part.
-func (c client) kept(ctx context.Context, part string) (n int, err error) {
-	all, err := c.etcd.Get(ctx, "piton/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+func (c client) PermanentKeys(ctx context.Context, part string) (n int, err error) {
+	resp, err := c.etcd.Get(ctx, "piton/", clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
 		return 0, err
 	}
-	for _, kv := range all.Kvs {
+	for _, kv := range resp.Kvs {
 		if kv.Lease == 0 && strings.Contains(string(kv.Key), part) {
 			n++
 		}
 	}
 	return n, nil
+}
+
+func (c client) Revision(t *testing.T, lock string) int64 {
+	return c.get(t, "piton/lock/"+lock).Kvs[0].ModRevision
+}
+
+func (c client) status(t *testing.T) *clientv3.StatusResponse {
+	resp, err := c.etcd.Status(t.Context(), c.etcd.Endpoints()[0])
+	Must(t, err)
+	return resp
+}
+
+func (c client) Writes(t *testing.T) int { return int(c.status(t).RaftIndex) }
+
+func (c client) PutLock(t *testing.T, lock, value string) {
+	_, err := c.etcd.Put(t.Context(), "piton/lock/"+lock, value)
+	Must(t, err)
 }
