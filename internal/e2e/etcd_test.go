@@ -19,7 +19,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcdClient is a coordinator with connections of its own, as a process has it.
+// etcdClient is a coordinator with its own connections, like a separate process.
 type etcdClient struct {
 	*etcdlock.Coordinator
 	etcd *clientv3.Client
@@ -30,7 +30,7 @@ func (c etcdClient) Close() error { return c.etcd.Close() }
 func connectEtcd(endpoints []string) (etcdClient, error) {
 	etcd, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints, Logger: zap.NewNop(),
-		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, // to leave a frozen member
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, // drops a frozen member
 	})
 	if err != nil {
 		return etcdClient{}, err
@@ -47,7 +47,7 @@ func onEtcd(tb testing.TB, endpoints ...string) etcdClient {
 	return c
 }
 
-func etcdLaws(t *testing.T, endpoints ...string) {
+func runEtcdConformance(t *testing.T, ttl time.Duration, endpoints ...string) {
 	admin := onEtcd(t, endpoints...)
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) { return connectEtcd(endpoints) },
@@ -56,29 +56,35 @@ func etcdLaws(t *testing.T, endpoints ...string) {
 			return err
 		},
 		Leftovers: func(ctx context.Context, prefix string) (int, error) {
-			left, err := admin.etcd.Get(ctx, "piton/lock/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+			locks, err := admin.etcd.Get(ctx, "piton/lock/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 			if err != nil {
 				return 0, err
 			}
-			far, err := admin.etcd.Get(ctx, "piton/offset/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+			offsets, err := admin.etcd.Get(ctx, "piton/offset/"+prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 			if err != nil {
 				return 0, err
 			}
-			return int(left.Count + far.Count), nil
+			return int(locks.Count + offsets.Count), nil
 		},
-		TTL:         time.Second,
+		TTL:         ttl,
 		ExpiryDelay: time.Second,
 	})
 }
 
-// Debian's etcd is of 2019; this is the release that the client is of.
-func TestEtcdLawsOnAPresentRelease(t *testing.T) { etcdLaws(t, embedded(t)) }
-
-func TestEtcdLawsOnThreeMembers(t *testing.T) {
-	etcdLaws(t, servertest.StartEtcdCluster(t).Endpoints()...)
+// Debian ships etcd 3.4. The embedded server has the same version as the client.
+func TestLongEtcdConformanceOnCurrentRelease(t *testing.T) {
+	t.Parallel()
+	runEtcdConformance(t, time.Second, embedded(t))
 }
 
-// embedded starts an etcd within this process and returns its address.
+// An election restarts all TTLs, so the timeout is long enough for a busy machine.
+func TestLongEtcdConformanceOnCluster(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.StartEtcdCluster(t, "--election-timeout", "2000")
+	runEtcdConformance(t, 3*time.Second, cluster.Endpoints()...)
+}
+
+// embedded starts an in-process etcd and returns its endpoint.
 func embedded(t *testing.T) string {
 	t.Helper()
 	server, err := startEmbedded(t, "alone", "127.0.0.1:0", "")
@@ -88,7 +94,7 @@ func embedded(t *testing.T) string {
 	return "http://" + server.Clients[0].Addr().String()
 }
 
-// startEmbedded starts a member of a cluster, as etcd writes that; "" is one of its own.
+// startEmbedded starts one member. cluster is as for --initial-cluster, or empty for a lone one.
 func startEmbedded(t *testing.T, name, peer, cluster string) (*embed.Etcd, error) {
 	config := embed.NewConfig()
 	config.Name, config.Dir, config.UnsafeNoFsync = name, t.TempDir(), true
@@ -101,7 +107,7 @@ func startEmbedded(t *testing.T, name, peer, cluster string) (*embed.Etcd, error
 	if config.InitialCluster = cluster; cluster == "" {
 		config.InitialCluster = config.InitialClusterFromName(name)
 	} else {
-		config.TickMs, config.ElectionMs = 100, 1000 // which three on a busy machine keep
+		config.TickMs, config.ElectionMs = 100, 1000 // avoids spurious elections under load
 	}
 	return embed.StartEtcd(config)
 }
@@ -115,7 +121,7 @@ func awaitReady(t *testing.T, server *embed.Etcd) {
 	}
 }
 
-// embeddedCluster starts three members within this process. stop ends the one of that number.
+// embeddedCluster starts three in-process members. stop[n] stops member n.
 func embeddedCluster(t *testing.T) (members []*embed.Etcd, stop []func()) {
 	t.Helper()
 	var peers, cluster []string
@@ -135,17 +141,17 @@ func embeddedCluster(t *testing.T) (members []*embed.Etcd, stop []func()) {
 	return members, stop
 }
 
-// The leader of a present release is stopped while a lock is held. The holder keeps it, who
-// waits has it next, and others go on.
-func TestThePresentEtcdLosesItsLeader(t *testing.T) {
+// The holder keeps its lock, the waiter gets it next, and other locks make progress.
+func TestLongEtcdCurrentReleaseLosesLeader(t *testing.T) {
+	t.Parallel()
 	const ttl = 15 * time.Second
 	var endpoints []string
 	members, stop := embeddedCluster(t)
 	for _, m := range members {
 		endpoints = append(endpoints, "http://"+m.Clients[0].Addr().String())
 	}
-	book := newLedger(t)
-	opts := []piton.Option{piton.WithTTL(ttl), piton.WithGuards(book)}
+	store := newLedger(t)
+	opts := []piton.Option{piton.WithTTL(ttl), piton.WithGuards(store)}
 	holder := acquire(t, newLocker(t, onEtcd(t, endpoints...), opts...), "a")
 	_, granted, _ := waiting(t, onEtcd(t, endpoints...), t.Context(), "a", opts...)
 
@@ -167,7 +173,7 @@ func TestThePresentEtcdLosesItsLeader(t *testing.T) {
 	before := holder.Until()
 	release(t, acquire(t, newLocker(t, onEtcd(t, endpoints...), opts...), "b"))
 	if took := time.Since(stopped); took > 2*ttl {
-		t.Errorf("others went on after %v", took)
+		t.Errorf("acquiring another lock took %v", took)
 	}
 	must(t, until(t, ttl, func() error {
 		if holder.Err() == nil && !holder.Until().After(before) {
@@ -175,13 +181,13 @@ func TestThePresentEtcdLosesItsLeader(t *testing.T) {
 		}
 		return nil
 	}))
-	must(t, holder.Err(), book.write(t.Context(), holder.Fence()))
+	must(t, holder.Err(), store.write(t.Context(), holder.Fence()))
 	release(t, holder)
-	next := await(t, granted, 2*ttl, "lease for who waited")
+	next := await(t, granted, 2*ttl, "the waiter's lease")
 	if next.Token() <= holder.Token() {
 		t.Errorf("token %d after %d", next.Token(), holder.Token())
 	}
-	must(t, book.write(t.Context(), next.Fence()))
+	must(t, store.write(t.Context(), next.Fence()))
 	release(t, next)
-	book.check(t)
+	store.check(t)
 }

@@ -27,7 +27,7 @@ func TestLongRepeatedConsulElections(t *testing.T) {
 	cluster := servertest.StartConsulCluster(t)
 	store := newLedger(t)
 	store.db.SetMaxOpenConns(1)
-	seen := &overlaps{inside: map[string]piton.Token{}}
+	seen := &overlaps{}
 	lockerOf := func(n int, ttl time.Duration) *piton.Locker {
 		return newLocker(t, onConsul(t, cluster.Members[n%3].Addr()), piton.WithTTL(ttl), piton.WithGuards(store))
 	}
