@@ -190,6 +190,22 @@ type minimal struct {
 	atomic.Pointer[memlock.Coordinator]
 }
 
+func newMinimal() *minimal {
+	p := &minimal{}
+	p.Store(memlock.New())
+	return p
+}
+
+func (p *minimal) deleteAllData(context.Context) error {
+	p.Store(memlock.New())
+	return nil
+}
+
+func (p *minimal) countPermanentKeys(ctx context.Context, prefix string) (int, error) {
+	held, err := p.Load().List(ctx, prefix, 0)
+	return len(held), err
+}
+
 func (p *minimal) Acquire(ctx context.Context, r piton.Request) (piton.Grant, error) {
 	return p.Load().Acquire(ctx, r)
 }
@@ -202,10 +218,9 @@ func (p *minimal) Release(ctx context.Context, g piton.Grant) error { return p.L
 
 func TestOptionalInterfacesAreOptional(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		p := &minimal{}
-		p.Store(memlock.New())
+		p := newMinimal()
 		h := harness(p)
-		h.Wipe = func(context.Context) error { p.Store(memlock.New()); return nil }
+		h.Wipe = p.deleteAllData
 		for _, r := range locktest.Check(t.Context(), h) {
 			name := r.Guarantee.Name
 			optional := name == "FirstComeFirstServed" || name == "WakeUp"
