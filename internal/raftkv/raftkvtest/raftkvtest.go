@@ -63,11 +63,9 @@ func Run(t *testing.T, b Backend) {
 	b.run(t, map[string]func(*testing.T, env){
 		"TokenIsRevisionPlusOffset":   testTokenIsRevisionPlusOffset,
 		"RaisedTokenKeepsItsLease":    testRaisedTokenKeepsItsLease,
-		"TokensGrowWhileFloorsRace":   testTokensGrowWhileFloorsRace,
 		"TokensEndAtMaxToken":         testTokensEndAtMaxToken,
 		"NoLeaseLeaks":                testNoLeaseLeaks,
 		"ForeignKeysAreReported":      testForeignKeysAreReported,
-		"HandOff":                     testHandOff,
 		"QueuesAreSeparate":           testQueuesAreSeparate,
 		"CanceledWaitersCostNothing":  testCanceledWaitersCostNothing,
 		"FrozenWaitersAreSkippedOnce": testFrozenWaitersAreSkippedOnce,
@@ -81,9 +79,11 @@ func Run(t *testing.T, b Backend) {
 	})
 }
 
-// RunLong runs the shared tests that wait for expiry or stop the server.
+// RunLong runs the shared tests that use many clients, wait for expiry or stop the server.
 func RunLong(t *testing.T, b Backend) {
 	b.run(t, map[string]func(*testing.T, env){
+		"HandOff":                    testHandOff,
+		"TokensGrowWhileFloorsRace":  testTokensGrowWhileFloorsRace,
 		"QueueEntryLivesWhilePolled": testQueueEntryLivesWhilePolled,
 		"LostRaceLeaksNoLease":       testLostRaceLeaksNoLease,
 		"WatchSurvivesReconnect":     testWatchSurvivesReconnect,
