@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// checkExpression refuses text that is not one expression for certain: it becomes a
-// part of a trigger, in parentheses. What it means is for the database to say.
+// checkExpression rejects text that could escape the parentheses it is placed in within a trigger.
+// Whether the expression is valid SQL is left to the database.
 func checkExpression(text string) error {
-	refuse := func(what string) error {
-		return fmt.Errorf("sqlfence: the lock expression %q %s; want one SQL expression over the columns of a row, as 'account:' || account_id", text, what)
+	invalid := func(what string) error {
+		return fmt.Errorf("sqlfence: lock expression %q %s; want one SQL expression, such as 'account:' || account_id", text, what)
 	}
 	if strings.TrimSpace(text) == "" {
-		return refuse("is empty")
+		return invalid("is empty")
 	}
 	if strings.ContainsAny(text, "\\\x00") {
-		return refuse("contains a backslash or NUL, which databases read in different ways")
+		return invalid("contains a backslash or NUL") // databases disagree on their meaning
 	}
 	depth := 0
 	for i := 0; i < len(text); i++ {
@@ -24,37 +24,37 @@ func checkExpression(text string) error {
 		case c == '\'' || c == '"' || c == '`':
 			end := strings.IndexByte(text[i+1:], c)
 			if end < 0 {
-				return refuse(fmt.Sprintf("has a quote %c that is not closed", c))
+				return invalid(fmt.Sprintf("has a quote %c that is not closed", c))
 			}
-			after := strings.TrimSpace(text[i+end+2:])
-			if c == '\'' && (strings.HasSuffix(strings.TrimSpace(text[:i]), "+") || strings.HasPrefix(after, "+")) {
-				return refuse("adds a number to a string with +")
+			before, after := strings.TrimSpace(text[:i]), strings.TrimSpace(text[i+end+2:])
+			if c == '\'' && (strings.HasSuffix(before, "+") || strings.HasPrefix(after, "+")) {
+				return invalid("uses + on a string, which does not concatenate")
 			}
-			i += end + 1 // a doubled quote is two strings side by side, which is as good here
+			i += end + 1 // an escaped quote scans as two adjacent strings, which is equivalent here
 		case c == '(':
 			depth++
 		case c == ')':
 			if depth--; depth < 0 {
-				return refuse("closes a parenthesis that is not open")
+				return invalid("closes a parenthesis that is not open")
 			}
 		case c == ',' && depth == 0:
-			return refuse("has several values")
+			return invalid("has several values")
 		case c == ';':
-			return refuse("contains a semicolon")
+			return invalid("contains a semicolon")
 		case c == '#', strings.HasPrefix(text[i:], "--"), strings.HasPrefix(text[i:], "/*"):
-			return refuse("contains a comment")
+			return invalid("contains a comment")
 		case c == '$':
-			return refuse("contains a $")
+			return invalid("contains a $")
 		}
 	}
 	if depth > 0 {
-		return refuse("has a parenthesis that is not closed")
+		return invalid("has a parenthesis that is not closed")
 	}
 	return nil
 }
 
-// outsideQuotes is an expression, that was checked, without its strings and quoted names.
-func outsideQuotes(text string) string {
+// stripQuoted removes strings and quoted names from an expression that passed checkExpression.
+func stripQuoted(text string) string {
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {
 		if strings.IndexByte("'\"`", text[i]) >= 0 {
@@ -66,7 +66,7 @@ func outsideQuotes(text string) string {
 	return b.String()
 }
 
-// quotedNames are the names in double quotes in an expression that was checked.
+// quotedNames returns the double-quoted names in an expression that passed checkExpression.
 func quotedNames(text string) (names []string) {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -84,14 +84,15 @@ func quotedNames(text string) (names []string) {
 	return names
 }
 
-// literal is s as a string of SQL. Backslashes mean different things on different
-// databases, so that such strings are not written; names that have them are refused before.
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+func doubleQuote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// split reads the name of a table as SQL has it: parts with or without quotes, at most
-// two of them.
-func split(name string) (parts []string, err error) {
-	bad := fmt.Errorf("the table name %q is not understood; want table, schema.table or the same in quotes", name)
+// quoteString returns s as a SQL string literal. s must not contain a backslash; table names and
+// lock expressions that do are rejected earlier.
+func quoteString(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+
+// splitTableName parses "table" or "schema.table". Either part may be quoted.
+func splitTableName(name string) (parts []string, err error) {
+	bad := fmt.Errorf("invalid table name %q; want table or schema.table, optionally quoted", name)
 	if strings.ContainsAny(name, "\x00\\") {
 		return nil, errors.New("a table name with a backslash or NUL is not supported")
 	}
@@ -122,7 +123,7 @@ func split(name string) (parts []string, err error) {
 	}
 }
 
-// unquote reads a quoted name, in which a doubled quote stands for one.
+// unquote parses the quoted name at the start of s. A doubled quote is an escaped quote.
 func unquote(s string) (name, rest string, err error) {
 	quote := s[:1]
 	for at := 1; ; {

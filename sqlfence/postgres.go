@@ -15,40 +15,55 @@ import (
 //go:embed postgres.sql
 var postgresSQL string
 
-var postgresStatements = sqlfile.Named(postgresSQL)
+var postgresTemplates = sqlfile.Named(postgresSQL)
 
-// postgres keeps everything in the schema of piton_marks, found by search_path.
+var postgresDialect = &dialect{
+	engine:       postgres{},
+	templates:    postgresTemplates,
+	modes:        []Mode{Observe, Warn, Enforce},
+	now:          "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint",
+	triggerCount: 2,
+
+	createShared: []string{
+		"fences", "refusals", "recording", "ledger",
+		"record", "record-write", "require", "refuse", "function-truncate",
+	},
+	createFence:          []string{"function", "trigger", "trigger-truncate", "register"},
+	dropFence:            []string{"drop-triggers", "drop-truncate-triggers"},
+	createLedgerTriggers: []string{"record-mark", "trigger-mark"},
+	dropLedgerTriggers:   []string{"drop-ledger-triggers"},
+}
+
+// postgres creates all objects in the schema where the search_path finds piton_marks.
 type postgres struct{}
 
-func (postgres) transactional() bool { return true }
-func (postgres) modes() []Mode       { return []Mode{Observe, Warn, Enforce} }
-func (postgres) now() string         { return "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint" }
-func (postgres) triggers() int       { return 2 }
-
-func (postgres) find(ctx context.Context, q queryer, table string) (target, error) {
-	parts, err := split(table)
+func (postgres) findTable(ctx context.Context, q querier, table string) (target, error) {
+	parts, err := splitTableName(table)
 	if err != nil {
 		return target{}, err
 	}
 	exact, folded := make([]string, len(parts)), make([]string, len(parts))
 	for i, p := range parts {
-		exact[i], folded[i] = doublequote(p), doublequote(p)
-		if !strings.Contains(table, exact[i]) { // a name without quotes is one in small letters
+		exact[i], folded[i] = doubleQuote(p), doubleQuote(p)
+		if !strings.Contains(table, exact[i]) { // PostgreSQL folds unquoted names to lower case
 			folded[i] = strings.ToLower(exact[i])
 		}
 	}
 	var t target
-	var oid int64
 	var kind string
-	err = q.QueryRowContext(ctx, postgresStatements["find"], strings.Join(folded, "."), strings.Join(exact, ".")).Scan(&oid, &t.schema, &t.table, &kind, &t.sql, &t.path)
+	row := q.QueryRowContext(ctx, postgresTemplates["find"], strings.Join(folded, "."), strings.Join(exact, "."))
+	err = row.Scan(&t.schema, &t.table, &kind, &t.quoted, &t.searchPath)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
 		return target{}, fmt.Errorf("there is no table %s in this database", table)
 	case err != nil:
 		return target{}, err
-	case kind != "r" && kind != "p":
-		what := map[string]string{"v": "a view", "m": "a materialized view", "f": "a foreign table", "i": "an index", "S": "a sequence", "c": "a type"}[kind]
-		return target{}, fmt.Errorf("%s is %s; a fence belongs on the table that has the rows", table, what)
+	case kind != "r" && kind != "p": // ordinary or partitioned table
+		what := map[string]string{
+			"v": "a view", "m": "a materialized view", "f": "a foreign table",
+			"i": "an index", "S": "a sequence", "c": "a type",
+		}[kind]
+		return target{}, fmt.Errorf("%s is %s; only tables can be fenced", table, what)
 	case strings.ContainsAny(t.schema+t.table, "\\"):
 		return target{}, errors.New("a table name with a backslash is not supported")
 	}
@@ -56,110 +71,45 @@ func (postgres) find(ctx context.Context, q queryer, table string) (target, erro
 	return t, nil
 }
 
-func (postgres) home(ctx context.Context, q queryer) (string, error) {
+func (postgres) pitonSchema(ctx context.Context, q querier) (string, error) {
 	var schema string
-	err := q.QueryRowContext(ctx, postgresStatements["marks-schema"]).Scan(&schema)
-	return doublequote(schema), err
+	err := q.QueryRowContext(ctx, postgresTemplates["marks-schema"]).Scan(&schema)
+	return doubleQuote(schema), err
 }
 
-func (postgres) rows(t target, _ string) string {
-	return "(SELECT * FROM " + t.sql + ") AS " + doublequote(t.table)
+func (postgres) rowSource(t target, _ string) string {
+	return "(SELECT * FROM " + t.quoted + ") AS " + doubleQuote(t.table)
 }
 
-func (p postgres) probe(ctx context.Context, db *sql.DB, t target, lock string) error {
-	rows := p.rows(t, lock)
-	if err := probe(ctx, db, lock, fmt.Sprintf("SELECT (%s\n)::text AS piton_lock FROM %s", lock, rows), "octet_length(piton_lock)"); err != nil {
+func (p postgres) probeLock(ctx context.Context, db *sql.DB, t target, lock string) error {
+	rows := p.rowSource(t, lock)
+	query := fmt.Sprintf("SELECT (%s\n)::text AS piton_lock FROM %s", lock, rows)
+	if err := checkLockValues(ctx, db, lock, query, "octet_length(piton_lock)"); err != nil {
 		return err
 	}
-	var kind string
-	err := db.QueryRowContext(ctx, fmt.Sprintf(postgresStatements["unsteady"], lock, rows)).Scan(&kind)
-	if !errors.Is(err, sql.ErrNoRows) {
-		return errors.Join(fmt.Errorf("it is of the type %s, whose text depends on the settings of the session; want text or an integer", kind), err)
+	// If two sessions format a row's lock name differently, they use different locks.
+	queries := postgresDialect.render(t, Fence{Lock: lock}, "unstable-type", "unstable-value")
+	types, err := queryStrings(ctx, db, queries[0])
+	if err != nil {
+		return err
 	}
-	unsettled := fmt.Sprintf(postgresStatements["unsettled"], t.sql, doublequote(t.table), lock, lock)
-	if err := db.QueryRowContext(ctx, unsettled).Scan(new(int)); !errors.Is(err, sql.ErrNoRows) {
-		return errors.Join(errors.New("its text depends on the settings of the session, as that of a date does; to_char has always the same, of a timestamptz after AT TIME ZONE 'UTC'"), err)
+	if len(types) > 0 {
+		return fmt.Errorf("it is of type %s, whose format depends on session settings; want text or an integer", types[0])
 	}
-	return nil
+	return failIfAnyRow(ctx, db, queries[1],
+		"its value depends on session settings; format dates with to_char, after AT TIME ZONE 'UTC' for a timestamptz")
 }
 
-// plain are expressions, without their strings, that name columns alone.
-var plain = regexp.MustCompile(`^[\w\s.|]*$`)
+// columnsOnly matches an expression, stripped of quoted text, that only concatenates columns.
+var columnsOnly = regexp.MustCompile(`^[\w\s.|]*$`)
 
-// rights are whose the trigger works with, and where it looks for names: a writer's search_path and
-// temporary tables must not change a row's lock. With the rights of the fence's owner writers need
-// none to what is Piton's; but then nothing may be called that somebody else can put in place.
-func (postgres) rights(t target, lock string) string {
-	if plain.MatchString(outsideQuotes(lock)) {
-		return "SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
+func (postgres) placeholders(t target, f Fence, _ string) []string {
+	// The search_path is pinned so that a writer's session cannot change a row's lock name.
+	security := "SET search_path = " + t.searchPath
+	// Running as the installer spares writers any privileges on Piton's objects. That is safe only
+	// if the expression calls no function that another user could replace.
+	if columnsOnly.MatchString(stripQuoted(f.Lock)) {
+		security = "SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
 	}
-	return "SET search_path = " + t.path
+	return []string{"{{security}}", security, "{{alias}}", doubleQuote(t.table)}
 }
-
-func (p postgres) fill(name string, t target, f Fence) string {
-	return strings.NewReplacer(
-		"{{schema}}", t.home,
-		"{{rights}}", p.rights(t, f.Lock),
-		"{{id}}", t.id(),
-		"{{table}}", t.sql,
-		"{{alias}}", doublequote(t.table),
-		"{{key}}", literal(t.key),
-		"{{lock}}", f.Lock,
-		"{{lock-text}}", literal(f.Lock),
-		"{{mode}}", literal(string(f.Mode)),
-	).Replace(postgresStatements[name])
-}
-
-func (p postgres) all(t target, f Fence, names ...string) []string {
-	statements := make([]string, len(names))
-	for i, name := range names {
-		statements[i] = p.fill(name, t, f)
-	}
-	return statements
-}
-
-func (p postgres) support(t target) []string {
-	return p.all(t, Fence{}, "fences", "refusals", "recording", "ledger", "record", "record-write", "require", "refuse", "function-truncate")
-}
-
-func (p postgres) lacking(_ context.Context, _ queryer, t target) []string { return p.support(t) }
-
-func (postgres) try(target) []string { return nil }
-
-// patience waits for who else installs, first.
-func (postgres) patience() string {
-	return "SELECT set_config('lock_timeout', '30s', true), pg_advisory_xact_lock(hashtext('piton_fences')), set_config('lock_timeout', '2s', true)"
-}
-
-func (p postgres) install(t target, f Fence) []string {
-	return p.all(t, f, "function", "trigger", "trigger-truncate", "remember")
-}
-
-func (p postgres) uninstall(t target) []string {
-	return p.all(t, Fence{}, "uninstall", "uninstall-truncate")
-}
-
-func (p postgres) unsupport(t target) []string {
-	return strings.Split(p.fill("unsupport", t, Fence{}), ";\n")
-}
-
-func (p postgres) watch(t target) []string { return p.all(t, Fence{}, "record-mark", "trigger-mark") }
-
-func (p postgres) unwatch(t target) []string { return p.all(t, Fence{}, "drop-record-mark") }
-
-func (postgres) untouched(id, _ string) string {
-	return strings.ReplaceAll(postgresStatements["untouched"], "{{id}}", id)
-}
-
-func (p postgres) countTriggers(t target) string { return p.fill("triggers", t, Fence{}) }
-
-func (p postgres) elsewhere(t target) string { return p.fill("elsewhere", t, Fence{}) }
-
-// bare is the query for the partitions that the fence does not cover whole.
-func (p postgres) bare(t target) string { return p.fill("bare", t, Fence{}) }
-
-func (postgres) marks() string {
-	return `SELECT "lock", token, holder FROM piton_marks WHERE "lock" IN (SELECT lock_name FROM piton_ledger)`
-}
-
-func (postgres) snapshot() sql.IsolationLevel { return sql.LevelRepeatableRead }

@@ -1,3 +1,10 @@
+-- Templates for dialect.render. Placeholders:
+--
+--   schema     schema of Piton's tables       id         prefix of the fence's triggers
+--   table      the fenced table               alias      its unqualified name
+--   key        its key in piton_fences        mode       the mode at installation
+--   lock       the lock expression            lock-text  the same as a string literal
+
 -- name: fences
 CREATE TABLE IF NOT EXISTS {{schema}}.piton_fences (
     fence           text COLLATE "C" NOT NULL PRIMARY KEY,
@@ -6,6 +13,7 @@ CREATE TABLE IF NOT EXISTS {{schema}}.piton_fences (
     since_us        bigint NOT NULL
 )
 
+-- Unadmitted writes that were allowed in observe or warn mode.
 -- name: refusals
 CREATE TABLE IF NOT EXISTS {{schema}}.piton_refusals (
     id        bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -18,91 +26,94 @@ CREATE TABLE IF NOT EXISTS {{schema}}.piton_refusals (
     who       text NOT NULL
 )
 
--- What a row needs. piton.admitted is what a guard has written in this transaction:
--- its id, then TABLE:LOCK=TOKEN for each mark that it has locked. piton.recorded is
--- which of those the ledger has been told. A transaction whose snapshot is older than the
--- fence does not see its mode: mode_first is that of the installation.
+-- Checks that the transaction was admitted under a row's lock, and adds the ledger entry.
+--
+-- The guard sets piton.admitted to the transaction ID followed by " OID:LOCK=TOKEN" for each mark it
+-- has locked, where OID identifies piton_marks and LOCK is hex. piton.recorded lists the locks that
+-- already have a ledger entry. initial_mode applies if the snapshot predates the fence's row.
 -- name: require
-CREATE OR REPLACE FUNCTION {{schema}}.piton_require(fence text, kind text, needed text, mode_first text) RETURNS void LANGUAGE plpgsql AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_require(fence text, kind text, needed text, initial_mode text)
+RETURNS void LANGUAGE plpgsql AS $piton$
 DECLARE
     admitted text := current_setting('piton.admitted', true);
     recorded text := current_setting('piton.recorded', true);
     entry text := ' ' || '{{schema}}.piton_marks'::regclass::oid || ':' || encode(convert_to(needed, 'UTF8'), 'hex') || '=';
-    this text := txid_current()::text;
+    tx_id text := txid_current()::text;
 BEGIN
-    IF admitted <> '' AND needed <> '' AND split_part(admitted, ' ', 1) = this AND strpos(admitted, entry) > 0 THEN
-        IF recorded IS NULL OR strpos(recorded, this || entry) = 0 THEN
+    IF admitted <> '' AND needed <> '' AND split_part(admitted, ' ', 1) = tx_id AND strpos(admitted, entry) > 0 THEN
+        IF recorded IS NULL OR strpos(recorded, tx_id || entry) = 0 THEN
             PERFORM {{schema}}.piton_record_write(fence, needed, split_part(substr(admitted, strpos(admitted, entry) + length(entry)), ' ', 1)::bigint);
-            PERFORM set_config('piton.recorded', coalesce(recorded, '') || this || entry, true);
+            PERFORM set_config('piton.recorded', coalesce(recorded, '') || tx_id || entry, true);
         END IF;
         RETURN;
     END IF;
-    PERFORM {{schema}}.piton_refuse(fence, kind, needed, mode_first);
+    PERFORM {{schema}}.piton_refuse(fence, kind, needed, initial_mode);
 END
 $piton$
 
--- What is not admitted is recorded by the rights of the one who installed, so that
--- writers need none.
+-- Rejects or records an unadmitted write, depending on the mode. It runs as the installer, so writers
+-- need no privileges on Piton's tables. piton.observed suppresses duplicates within a transaction.
 -- name: refuse
-CREATE OR REPLACE FUNCTION {{schema}}.piton_refuse(fence text, kind text, needed text, mode_first text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_refuse(fence text, kind text, needed text, initial_mode text)
+RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
 #variable_conflict use_column
 DECLARE
-    asked text := fence;
-    what text := format('piton: this %s of %s needs the lock %s, and its transaction is not admitted under it', kind, fence, quote_literal(needed));
-    mode_now text;
+    fence_key text := fence;
+    error_text text := format('piton: this %s of %s needs the lock %s, and its transaction is not admitted under it', kind, fence, quote_literal(needed));
+    current_mode text;
     seen text := current_setting('piton.observed', true);
-    this text := txid_current()::text || ' ';
+    tx_id text := txid_current()::text || ' ';
     entry text := ' ' || kind || ':' || encode(convert_to(fence, 'UTF8'), 'hex') || ' ';
-    elsewhere oid := substring(current_setting('piton.admitted', true) FROM ' ([0-9]+):' || encode(convert_to(needed, 'UTF8'), 'hex') || '=')::oid;
-    hint text := 'Write inside of a transaction of Piton''s guard, under a lease of that lock; or admit by what piton admit prints.';
+    admitted_in oid := substring(current_setting('piton.admitted', true) FROM ' ([0-9]+):' || encode(convert_to(needed, 'UTF8'), 'hex') || '=')::oid;
+    hint text := 'Hold that lock and write inside Guard.Tx, or run the output of piton admit first.';
     newest bigint;
 BEGIN
     IF kind = 'TRUNCATE' THEN
-        what := format('piton: TRUNCATE of %s is refused as long as its fence is enforced, since it shows no rows', fence);
-        hint := 'Write DELETE, inside of a transaction of Piton''s guard.';
+        error_text := format('piton: TRUNCATE of %s is not allowed while its fence is enforced', fence);
+        hint := 'Use DELETE in an admitted transaction.';
     ELSIF needed IS NULL OR needed = '' THEN
-        what := format('piton: this %s of %s has a row whose lock is %s', kind, fence, CASE WHEN needed IS NULL THEN 'NULL' ELSE 'empty' END);
-        hint := 'Have the lock expression of the fence name a lock for such rows, too: COALESCE does.';
-    ELSIF elsewhere <> '{{schema}}.piton_marks'::regclass THEN
-        what := format('piton: this %s of %s needs the lock %s by the marks in %s, and its transaction is admitted by those in %s', kind, fence, quote_literal(needed),
-            '{{schema}}.piton_marks'::regclass, elsewhere::regclass);
-        hint := 'The search_path of this role finds another piton_marks than that of the fence; set it so that both are one.';
+        error_text := format('piton: this %s of %s has a row whose lock is %s', kind, fence, CASE WHEN needed IS NULL THEN 'NULL' ELSE 'empty' END);
+        hint := 'Use COALESCE in the lock expression to give every row a lock.';
+    ELSIF admitted_in <> '{{schema}}.piton_marks'::regclass THEN
+        error_text := format('piton: this %s of %s needs the lock %s in %s, but the transaction was admitted in %s',
+            kind, fence, quote_literal(needed), '{{schema}}.piton_marks'::regclass, admitted_in::regclass);
+        hint := 'Set this role''s search_path so that it finds the same piton_marks as the fence.';
     END IF;
-    SELECT f.mode INTO mode_now FROM {{schema}}.piton_fences AS f WHERE f.fence = asked;
-    mode_now := coalesce(mode_now, mode_first, 'enforce');
-    IF mode_now = 'enforce' THEN
-        RAISE EXCEPTION USING ERRCODE = 'PIT01', MESSAGE = what,
+    SELECT f.mode INTO current_mode FROM {{schema}}.piton_fences AS f WHERE f.fence = fence_key;
+    current_mode := coalesce(current_mode, initial_mode, 'enforce');
+    IF current_mode = 'enforce' THEN
+        RAISE EXCEPTION USING ERRCODE = 'PIT01', MESSAGE = error_text,
             HINT = hint;
     END IF;
-    IF seen IS NULL OR left(seen, length(this)) <> this THEN
-        seen := this;
+    IF seen IS NULL OR left(seen, length(tx_id)) <> tx_id THEN
+        seen := tx_id;
     END IF;
     IF strpos(seen, entry) > 0 THEN
         RETURN;
     END IF;
     PERFORM set_config('piton.observed', seen || entry, true);
     INSERT INTO {{schema}}.piton_refusals (at_us, fence, kind, lock_name, token, age_us, who)
-    SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, asked, kind, needed, m.token,
+    SELECT {{now}}, fence_key, kind, needed, m.token,
            (extract(epoch FROM clock_timestamp() - m.sealed_at) * 1000000)::bigint,
            concat_ws(' ', session_user, coalesce(host(inet_client_addr()), 'local'), current_setting('application_name'))
     FROM (SELECT 1) AS one LEFT JOIN {{schema}}.piton_marks AS m ON m."lock" = needed
     RETURNING id INTO newest;
-    DELETE FROM {{schema}}.piton_refusals WHERE id IN (newest - 4096, newest - 8192); -- as in the ledger
-    IF mode_now = 'warn' THEN
-        RAISE WARNING USING ERRCODE = 'PIT01', MESSAGE = what;
+    DELETE FROM {{schema}}.piton_refusals WHERE id IN (newest - 4096, newest - 8192); -- pruned as in piton_record
+    IF current_mode = 'warn' THEN
+        RAISE WARNING USING ERRCODE = 'PIT01', MESSAGE = error_text;
     END IF;
 END
 $piton$
 
--- An entry is numbered while its transaction has the mark locked, a seal for itself and
--- a write together with other writes, so that the numbers of one lock are in the order
--- of the commits. There are no entries unless piton_recording has its row.
+-- Has one row while the ledger is on.
 -- name: recording
 CREATE TABLE IF NOT EXISTS {{schema}}.piton_recording (
     one  boolean NOT NULL DEFAULT true CHECK (one) PRIMARY KEY,
     keep bigint NOT NULL
 )
 
+-- An entry gets its id while its transaction has the mark locked: exclusively for a seal, shared for
+-- a write. So the ids of one lock order its seals and writes as they committed.
 -- name: ledger
 CREATE TABLE IF NOT EXISTS {{schema}}.piton_ledger (
     id          bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -116,38 +127,40 @@ CREATE TABLE IF NOT EXISTS {{schema}}.piton_ledger (
     who         text NOT NULL
 )
 
--- Each entry removes one old one, which nobody else does, so that no writer waits for
--- another; the second is for entries whose own successor was rolled back.
+-- Appends a ledger entry. Each entry prunes a different old one, so writers do not wait for each
+-- other. The second id catches an entry whose pruning was rolled back.
 -- name: record
-CREATE OR REPLACE FUNCTION {{schema}}.piton_record(fence text, lock_name text, token bigint, holder text, mark_token bigint, mark_holder text) RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_record(fence text, lock_name text, token bigint, holder text, mark_token bigint, mark_holder text)
+RETURNS void LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
 #variable_conflict use_column
 DECLARE
-    kept bigint := (SELECT max(keep) FROM {{schema}}.piton_recording);
+    capacity bigint := (SELECT max(keep) FROM {{schema}}.piton_recording);
     newest bigint;
 BEGIN
-    IF kept IS NULL THEN
+    IF capacity IS NULL THEN
         RETURN;
     END IF;
     INSERT INTO {{schema}}.piton_ledger (at_us, fence, lock_name, token, holder, mark_token, mark_holder, who)
-    VALUES ((extract(epoch FROM clock_timestamp()) * 1000000)::bigint, $1, $2, $3, $4, $5, $6,
+    VALUES ({{now}}, $1, $2, $3, $4, $5, $6,
             concat_ws(' ', session_user, coalesce(host(inet_client_addr()), 'local'), nullif(current_setting('application_name'), '')))
     RETURNING id INTO newest;
-    IF newest > kept THEN
-        DELETE FROM {{schema}}.piton_ledger WHERE id IN (newest - kept, newest - 2 * kept);
+    IF newest > capacity THEN
+        DELETE FROM {{schema}}.piton_ledger WHERE id IN (newest - capacity, newest - 2 * capacity);
     END IF;
 END
 $piton$
 
--- What the transaction has shown, and the mark as it is: they differ only when somebody
--- has forged an admission.
+-- Records the presented token and the actual mark. They differ only if the admission was forged.
 -- name: record-write
-CREATE OR REPLACE FUNCTION {{schema}}.piton_record_write(fence text, needed text, shown bigint) RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_record_write(fence text, needed text, presented bigint)
+RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
     SELECT {{schema}}.piton_record($1, $2, $3, CASE WHEN m.token = $3 THEN m.holder END, m.token, m.holder)
     FROM (SELECT 1) AS one LEFT JOIN {{schema}}.piton_marks AS m ON m."lock" = $2
 $piton$
 
 -- name: record-mark
-CREATE OR REPLACE FUNCTION {{schema}}.piton_record_mark() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_record_mark()
+RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
 BEGIN
     IF TG_OP = 'INSERT' THEN
         PERFORM {{schema}}.piton_record(NULL, NEW."lock", NEW.token, NEW.holder, NULL, NULL);
@@ -160,17 +173,18 @@ BEGIN
 END
 $piton$
 
--- name: drop-record-mark
+-- name: drop-ledger-triggers
 DROP FUNCTION IF EXISTS {{schema}}.piton_record_mark() CASCADE
 
 -- name: trigger-mark
 CREATE TRIGGER piton_record_mark AFTER INSERT OR UPDATE OR DELETE ON {{schema}}.piton_marks
 FOR EACH ROW EXECUTE PROCEDURE {{schema}}.piton_record_mark()
 
--- AFTER shows the rows as they are written, whatever other triggers make of them. The
--- column of a row comes before a variable of the same name.
+-- An AFTER trigger sees the final row, including changes by other triggers. use_column keeps
+-- variables from shadowing columns in the lock expression.
 -- name: function
-CREATE OR REPLACE FUNCTION {{schema}}.{{id}}() RETURNS trigger LANGUAGE plpgsql {{rights}} AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.{{id}}()
+RETURNS trigger LANGUAGE plpgsql {{security}} AS $piton$
 #variable_conflict use_column
 DECLARE
     piton_before text;
@@ -196,10 +210,11 @@ $piton$
 CREATE TRIGGER {{id}} AFTER INSERT OR UPDATE OR DELETE ON {{table}}
 FOR EACH ROW EXECUTE PROCEDURE {{schema}}.{{id}}({{key}}, {{mode}})
 
--- TRUNCATE shows no rows. A partition that was detached has lost the trigger for rows, and
--- with it the fence.
+-- TRUNCATE fires no row triggers, so it can never be admitted. A detached partition keeps this
+-- trigger but loses the row trigger, and is no longer fenced.
 -- name: function-truncate
-CREATE OR REPLACE FUNCTION {{schema}}.piton_fence_truncate() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
+CREATE OR REPLACE FUNCTION {{schema}}.piton_fence_truncate()
+RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $piton$
 BEGIN
     IF EXISTS (SELECT 1 FROM pg_catalog.pg_trigger WHERE tgrelid = TG_RELID AND tgname || '_truncate' = TG_NAME) THEN
         PERFORM {{schema}}.piton_refuse(TG_ARGV[0], TG_OP, 'of every row', TG_ARGV[1]);
@@ -208,7 +223,7 @@ BEGIN
 END
 $piton$
 
--- Partitions inherit the trigger for rows, under its name, and not this one.
+-- Partitions inherit the row trigger but not the TRUNCATE trigger, so add it to each.
 -- name: trigger-truncate
 DO $piton$
 DECLARE
@@ -220,16 +235,16 @@ BEGIN
 END
 $piton$
 
--- name: remember
+-- name: register
 INSERT INTO {{schema}}.piton_fences (fence, lock_expression, mode, since_us)
-VALUES ({{key}}, {{lock-text}}, {{mode}}, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
+VALUES ({{key}}, {{lock-text}}, {{mode}}, {{now}})
 ON CONFLICT (fence) DO UPDATE SET lock_expression = excluded.lock_expression, mode = excluded.mode, since_us = excluded.since_us
 
--- The triggers go with the function, whatever the table is called by now.
--- name: uninstall
+-- CASCADE drops the row triggers even if the table was renamed.
+-- name: drop-triggers
 DROP FUNCTION IF EXISTS {{schema}}.{{id}}() CASCADE
 
--- name: uninstall-truncate
+-- name: drop-truncate-triggers
 DO $piton$
 DECLARE
     part regclass;
@@ -240,8 +255,7 @@ BEGIN
 END
 $piton$
 
--- name: unsupport
-DROP FUNCTION IF EXISTS {{schema}}.piton_record_mark() CASCADE;
+-- name: drop-shared
 DROP FUNCTION IF EXISTS {{schema}}.piton_record_write(text, text, bigint);
 DROP FUNCTION IF EXISTS {{schema}}.piton_record(text, text, bigint, text, bigint, text);
 DROP TABLE IF EXISTS {{schema}}.piton_ledger;
@@ -252,49 +266,61 @@ DROP FUNCTION IF EXISTS {{schema}}.piton_fence_truncate();
 DROP TABLE IF EXISTS {{schema}}.piton_refusals;
 DROP TABLE IF EXISTS {{schema}}.piton_fences
 
+-- Serializes changes to fences, then limits the wait for table locks, which writers queue behind.
+-- name: lock-changes
+SELECT set_config('lock_timeout', '30s', true), pg_advisory_xact_lock(hashtext('piton_fences')),
+    set_config('lock_timeout', '2s', true)
+
+-- name: ledger-marks
+SELECT "lock", token, holder FROM piton_marks WHERE "lock" IN (SELECT lock_name FROM piton_ledger)
+
+-- The last column is the current search_path, with temporary tables moved to the end.
 -- name: find
-SELECT c.oid::bigint, n.nspname, c.relname, c.relkind::text, format('%I.%I', n.nspname, c.relname),
+SELECT n.nspname, c.relname, c.relkind::text, format('%I.%I', n.nspname, c.relname),
     concat((SELECT string_agg(quote_ident(s) || ', ', '') FROM unnest(current_schemas(false)) AS s WHERE s NOT LIKE 'pg\_temp%'), 'pg_temp')
 FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
 WHERE c.oid = coalesce(to_regclass($1), to_regclass($2))
 
--- name: unsteady
-SELECT kind FROM (SELECT pg_typeof((%s
-))::text FROM (SELECT) AS piton_one LEFT JOIN %s ON true LIMIT 1) AS of_it (kind)
-WHERE kind IN ('bytea', 'date', 'interval', 'money', 'real', 'double precision') OR kind LIKE 'time%%'
+-- Returns the lock expression's type if its text form depends on session settings.
+-- name: unstable-type
+SELECT kind FROM (
+    SELECT pg_typeof(({{lock}}))::text
+    FROM (SELECT) AS piton_one LEFT JOIN (SELECT * FROM {{table}}) AS {{alias}} ON true LIMIT 1
+) AS result (kind)
+WHERE kind IN ('bytea', 'date', 'interval', 'money', 'real', 'double precision') OR kind LIKE 'time%'
 
--- The same rows under two settings: a lock that has two names is two locks. The zones have neither
--- the day nor the hour in common.
--- name: unsettled
-SELECT 1 FROM (SELECT * FROM %s LIMIT 100) AS %s
-WHERE CASE WHEN concat(set_config('DateStyle', 'ISO, YMD', true), set_config('TimeZone', 'Etc/GMT-13', true), set_config('extra_float_digits', '1', true)) <> '' THEN (%s
-    )::text END
-    <> CASE WHEN concat(set_config('DateStyle', 'German, DMY', true), set_config('TimeZone', 'Etc/GMT+12', true), set_config('extra_float_digits', '-9', true)) <> '' THEN (%s
-    )::text END
+-- Returns a row if a lock name differs between two sets of session settings. The two time zones
+-- never share a day or an hour.
+-- name: unstable-value
+SELECT 1 FROM (SELECT * FROM {{table}} LIMIT 100) AS {{alias}}
+WHERE CASE WHEN concat(set_config('DateStyle', 'ISO, YMD', true), set_config('TimeZone', 'Etc/GMT-13', true),
+        set_config('extra_float_digits', '1', true)) <> '' THEN ({{lock}})::text END
+    <> CASE WHEN concat(set_config('DateStyle', 'German, DMY', true), set_config('TimeZone', 'Etc/GMT+12', true),
+        set_config('extra_float_digits', '-9', true)) <> '' THEN ({{lock}})::text END
 LIMIT 1
 
 -- name: marks-schema
 SELECT coalesce((SELECT n.nspname FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace WHERE c.oid = to_regclass('piton_marks')), current_schema())
 
--- name: triggers
+-- name: count-triggers
 SELECT COUNT(DISTINCT tgname) FROM pg_trigger WHERE tgname IN ('{{id}}', '{{id}}_truncate') AND NOT tgisinternal AND tgenabled IN ('O', 'A')
 
--- The table that has the triggers, where another one has taken its name and has none.
--- name: elsewhere
+-- If an unfenced table has taken the fenced table's name, returns the table that has the triggers.
+-- name: replaced-table
 SELECT (SELECT min(t.tgrelid::regclass::text) FROM pg_trigger AS t WHERE t.tgname = '{{id}}')
 FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
 WHERE concat(n.nspname, '.', c.relname) = {{key}} AND c.relkind IN ('r', 'p')
     AND NOT EXISTS (SELECT 1 FROM pg_trigger AS t WHERE t.tgrelid = c.oid AND t.tgname = '{{id}}')
 
--- Partitions that came after the fence, or where somebody has disabled a part of it.
--- name: bare
+-- Partitions that were added after installation or have a disabled trigger.
+-- name: unfenced-partitions
 SELECT t.tgrelid::regclass::text FROM pg_trigger AS t JOIN pg_class AS c ON c.oid = t.tgrelid
 WHERE t.tgname = '{{id}}' AND c.relkind <> 'f' AND (t.tgenabled NOT IN ('O', 'A')
     OR NOT EXISTS (SELECT 1 FROM pg_trigger AS o WHERE o.tgrelid = t.tgrelid AND o.tgname = '{{id}}_truncate' AND o.tgenabled IN ('O', 'A')))
 ORDER BY 1
 
--- The rows of a trigger and of what it depends on are of one transaction, until disabling
--- and enabling the trigger writes its own anew.
--- name: untouched
+-- A trigger's rows in pg_trigger and pg_depend are created by one transaction. Disabling it rewrites
+-- only the first, so a different xmin reveals that it was disabled at some point.
+-- name: triggers-intact
 SELECT COUNT(*) > 0 FROM pg_trigger AS t WHERE t.tgname = '{{id}}' AND t.tgenabled IN ('O', 'A')
     AND EXISTS (SELECT 1 FROM pg_depend AS d WHERE d.classid = 'pg_trigger'::regclass AND d.objid = t.oid AND d.xmin = t.xmin)

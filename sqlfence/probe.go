@@ -10,71 +10,61 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// probe has the database read an expression. rows selects it as piton_lock from the
-// table; length is the SQL for how many bytes that has. In a condition databases refuse
-// what is not of one row: COUNT(*), a function that returns several.
-func probe(ctx context.Context, q queryer, lock, rows, length string) error {
-	first, err := q.QueryContext(ctx, rows+" WHERE ("+lock+"\n) IS NOT NULL LIMIT 0")
+const binaryLockProblem = "it is binary data for an existing row; convert it to text with HEX"
+
+// checkLockValues checks that the lock expression yields a valid, stable name for every row.
+// query has the form "SELECT ... AS piton_lock FROM ...", and length is the SQL for the byte length
+// of piton_lock.
+func checkLockValues(ctx context.Context, q querier, lock, query, length string) error {
+	// In a WHERE clause, the database also rejects aggregates and set-returning functions.
+	rows, err := q.QueryContext(ctx, query+" WHERE ("+lock+"\n) IS NOT NULL LIMIT 0")
 	if err != nil {
-		return fmt.Errorf("the database does not understand it: %w", err)
+		return fmt.Errorf("the database cannot evaluate it: %w", err)
 	}
-	columns, err := first.Columns()
-	_ = first.Close()
-	if err != nil || len(columns) != 1 {
-		return errors.Join(fmt.Errorf("it has %d values; want one", len(columns)), err)
+	columns, err := rows.Columns()
+	_ = rows.Close()
+	if err != nil {
+		return err
 	}
-	var bad sql.NullString
-	worst := fmt.Sprintf("SELECT piton_lock FROM (%s) AS piton_rows WHERE piton_lock IS NULL OR %s = 0 OR %s > %d LIMIT 1", rows, length, length, piton.MaxLockBytes)
-	err = q.QueryRowContext(ctx, worst).Scan(&bad)
-	switch {
+	if len(columns) != 1 {
+		return fmt.Errorf("it has %d values; want one", len(columns))
+	}
+
+	var name sql.NullString
+	findInvalid := fmt.Sprintf("SELECT piton_lock FROM (%s) AS piton_rows"+
+		" WHERE piton_lock IS NULL OR %s NOT BETWEEN 1 AND %d LIMIT 1", query, length, piton.MaxLockBytes)
+	switch err := q.QueryRowContext(ctx, findInvalid).Scan(&name); {
 	case errors.Is(err, sql.ErrNoRows):
 	case err != nil:
-		return fmt.Errorf("it fails for a row that is there: %w", err)
-	case !bad.Valid:
-		return errors.New("it is NULL for a row that is there; every row needs a lock (COALESCE gives one to those without)")
-	case bad.String == "":
-		return errors.New("it is empty for a row that is there; every row needs a lock")
+		return fmt.Errorf("it fails for an existing row: %w", err)
+	case !name.Valid:
+		return errors.New("it is NULL for an existing row; use COALESCE to give every row a lock")
+	case name.String == "":
+		return errors.New("it is empty for an existing row; every row needs a lock")
 	default:
-		return fmt.Errorf("it has more than %d bytes for a row that is there, which no lock's name has", piton.MaxLockBytes)
+		return fmt.Errorf("it has more than %d bytes for an existing row; use shorter lock names", piton.MaxLockBytes)
 	}
-	// Without columns it is a constant, which an empty table does not show.
-	constant, _, _ := strings.Cut(rows, " AS piton_lock FROM ")
-	if err := q.QueryRowContext(ctx, constant).Scan(&bad); err == nil && bad.String == "" {
+
+	// An empty table hides a bad constant, so also evaluate the expression without the table.
+	// That fails harmlessly if it refers to columns.
+	constant, _, _ := strings.Cut(query, " AS piton_lock FROM ")
+	if err := q.QueryRowContext(ctx, constant).Scan(&name); err == nil && name.String == "" {
 		return errors.New("it is NULL or empty for every row; every row needs a lock")
 	}
-	for _, query := range []string{rows, constant} {
-		again := fmt.Sprintf("%s WHERE (%s\n) <> (%s\n) LIMIT 1", query, lock, lock)
-		if err := q.QueryRowContext(ctx, again).Scan(&bad); err == nil {
-			return errors.New("it has another value each time, so that no writer can have that lock; want one that depends on the row alone")
+	for _, query := range []string{query, constant} {
+		findVolatile := fmt.Sprintf("%s WHERE (%s\n) <> (%s\n) LIMIT 1", query, lock, lock)
+		if err := q.QueryRowContext(ctx, findVolatile).Scan(&name); err == nil {
+			return errors.New("it is not deterministic; it must depend only on the row")
 		}
 	}
 	return nil
 }
 
-// noText refuses an expression for which query finds a row that has bytes instead.
-func noText(ctx context.Context, q queryer, query string) error {
-	var one int
-	err := q.QueryRowContext(ctx, query).Scan(&one)
-	if errors.Is(err, sql.ErrNoRows) {
-		return nil
+// failIfAnyRow returns problem as an error if the single-column query returns a row.
+func failIfAnyRow(ctx context.Context, q querier, query, problem string) error {
+	found, err := queryStrings(ctx, q, query)
+	if err == nil && len(found) > 0 {
+		return errors.New(problem)
 	}
-	return errors.Join(errors.New("it is binary data for a row that is there; want text or a number (HEX makes text of it)"), err)
-}
-
-// column reads a query of one column.
-func column(ctx context.Context, q queryer, query string, args ...any) ([]string, error) {
-	rows, err := q.QueryContext(ctx, query, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
-	var all []string
-	for rows.Next() {
-		var s string
-		if err := rows.Scan(&s); err != nil {
-			return nil, err
-		}
-		all = append(all, s)
-	}
-	return all, rows.Err()
+	return err
 }

@@ -7,138 +7,144 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// replay walks through the ledger. Every entry has seen the mark of its lock, so that
-// the entries of a lock are a chain: each has seen what the one before it left. Nothing
-// needs to be known of the time before the first entry.
+// replay checks ledger entries in order. Each entry includes the mark it saw, which must be the mark
+// that the lock's previous entry left. So a replay can start anywhere and detects missing entries.
 type replay struct {
-	period                    time.Duration // what is older is not judged; 0: everything is
-	began                     time.Duration // the age of the first entry
-	locks                     map[string]*chain
+	period                    time.Duration // ignore older findings; 0 means no limit
+	span                      time.Duration // age of the first entry
+	locks                     map[string]*lockState
 	seals, writes             int
 	tokens, overlap, unfenced Claim
 }
 
-// chain is where the replay of one lock has come to.
-type chain struct {
-	mark piton.Fence // also after it was removed, since its token must not come again
-	gone bool        // it was removed, or not yet there
-	last Entry       // the one that left it so
-	seen bool        // among the marks of today
+// lockState is the replayed state of one lock.
+type lockState struct {
+	mark   piton.Fence // kept after deletion, because a later mark must still be higher
+	absent bool        // the mark was deleted or not yet created
+	last   Entry       // the entry that produced this state
+	hasRow bool        // the lock currently has a row in piton_marks
 }
 
 func newReplay(period time.Duration) *replay {
 	return &replay{
 		period:   period,
-		locks:    map[string]*chain{},
-		tokens:   Claim{Name: "TokensGrow", Text: "the tokens of a lock's marks only grew", Verdict: Holds},
-		overlap:  Claim{Name: "NoOverlap", Text: "nobody wrote under a fence when there was a newer one", Verdict: Holds},
-		unfenced: Claim{Name: "NoUnfencedWrite", Text: "nobody wrote without a fence", Verdict: Holds},
+		locks:    map[string]*lockState{},
+		tokens:   Claim{Name: "TokensGrow", Text: "high-water marks only increased", Verdict: Holds},
+		overlap:  Claim{Name: "NoOverlap", Text: "no write used a stale fence", Verdict: Holds},
+		unfenced: Claim{Name: "NoUnfencedWrite", Text: "every write had a fence", Verdict: Holds},
 	}
 }
 
-// read tells whether e is where the ledger begins, as far as is known by then.
-func (r *replay) read(e Entry) (first bool) {
-	if e.Fence.Lock == "" { // the beginning; a transaction may have written to the ledger before as it was stopped
+// addEntry replays the next entry and reports whether the replay starts, or restarts, with it.
+func (r *replay) addEntry(e Entry) (first bool) {
+	// An entry without a lock is the start marker. Anything before it was committed late by a
+	// transaction that overlapped StopLedger.
+	if e.Fence.Lock == "" {
 		*r = *newReplay(r.period)
 	}
-	if r.began == 0 {
-		r.began, first = max(e.Ago, 1), true
+	if r.span == 0 {
+		r.span, first = max(e.Ago, 1), true
 	}
 	if e.Fence.Lock != "" {
-		r.entry(e)
+		r.checkEntry(e)
 	}
 	return first
 }
 
-func (r *replay) entry(e Entry) {
-	c := r.locks[e.Fence.Lock]
-	if c == nil {
-		c = &chain{mark: e.Mark, gone: e.Mark.Token == 0, last: e}
-		r.locks[e.Fence.Lock] = c
+func (r *replay) checkEntry(e Entry) {
+	state := r.locks[e.Fence.Lock]
+	if state == nil {
+		state = &lockState{mark: e.Mark, absent: e.Mark.Token == 0, last: e}
+		r.locks[e.Fence.Lock] = state
 	}
 	if e.Table != "" {
-		r.write(c, e)
+		r.checkWrite(state, e)
 		return
 	}
-	r.saw(c, e.Mark, e)
+	r.checkMark(state, e.Mark, e)
 	switch {
 	case e.Fence.Token == 0:
-		c.gone, c.last = true, e
+		state.absent, state.last = true, e
 		return
-	case older(e.Fence, c.mark):
-		r.tokens.violated(r.period, went(c.mark, e.Fence), c.last, e)
+	case isStale(e.Fence, state.mark):
+		r.tokens.addViolation(r.period, describeChange(state.mark, e.Fence), state.last, e)
 	default:
 		r.seals++
 	}
-	c.mark, c.gone, c.last = e.Fence, false, e
+	state.mark, state.absent, state.last = e.Fence, false, e
 }
 
-// write judges a transaction: what it was admitted under must be the newest mark.
-func (r *replay) write(c *chain, e Entry) {
+// checkWrite checks that a transaction wrote under the newest mark.
+func (r *replay) checkWrite(state *lockState, e Entry) {
 	r.writes++
-	newest := c.mark
+	newest := state.mark
 	if e.Mark.Token > newest.Token {
 		newest = e.Mark
 	}
-	if older(e.Fence, newest) || e.Fence.Token > e.Mark.Token {
-		r.overlap.violated(r.period, fmt.Sprintf("%s was written to under token %d of %q, when %s was the newest", e.Table, e.Fence.Token, e.Fence.Lock, other(newest, e.Fence)), c.last, e)
+	if isStale(e.Fence, newest) || e.Fence.Token > e.Mark.Token {
+		what := fmt.Sprintf("%s was written under token %d of %q while the mark was %s",
+			e.Table, e.Fence.Token, e.Fence.Lock, describeToken(newest, e.Fence))
+		r.overlap.addViolation(r.period, what, state.last, e)
 		return
 	}
-	r.saw(c, e.Mark, e)
+	r.checkMark(state, e.Mark, e)
 }
 
-// saw compares a mark with what the entries before have left.
-func (r *replay) saw(c *chain, mark piton.Fence, e Entry) {
+// checkMark compares an observed mark with the replayed state. An unrecorded decrease is a
+// violation. An unrecorded increase may be a legitimate seal, so its verdict is unknown.
+func (r *replay) checkMark(state *lockState, mark piton.Fence, e Entry) {
 	switch {
-	case mark == c.mark, mark.Token == 0 && c.gone:
+	case mark == state.mark, mark.Token == 0 && state.absent:
 		return
 	case mark.Token == 0:
-		r.tokens.violated(r.period, fmt.Sprintf("the mark of %q with token %d is gone, and there is no entry of it", c.mark.Lock, c.mark.Token), c.last, e)
-		c.gone = true
+		what := fmt.Sprintf("the mark of %q with token %d was deleted without a ledger entry", state.mark.Lock, state.mark.Token)
+		r.tokens.addViolation(r.period, what, state.last, e)
+		state.absent = true
 		return
-	case older(mark, c.mark):
-		r.tokens.violated(r.period, went(c.mark, mark)+", and there is no entry of it", c.last, e)
+	case isStale(mark, state.mark):
+		r.tokens.addViolation(r.period, describeChange(state.mark, mark)+" without a ledger entry", state.last, e)
 	default:
-		r.tokens.unknown(r.period, went(c.mark, mark)+", and there is no entry of it", c.last, e)
+		r.tokens.addGap(r.period, describeChange(state.mark, mark)+" without a ledger entry", state.last, e)
 	}
-	c.mark, c.gone = mark, false
+	state.mark, state.absent = mark, false
 }
 
-// today is told the marks as they are after the last entry.
-func (r *replay) today(mark piton.Fence) {
-	if c := r.locks[mark.Lock]; c != nil {
-		c.seen = true
-		r.saw(c, mark, Entry{})
+// addCurrentMark checks a row of piton_marks. Call it after the last entry.
+func (r *replay) addCurrentMark(mark piton.Fence) {
+	if state := r.locks[mark.Lock]; state != nil {
+		state.hasRow = true
+		r.checkMark(state, mark, Entry{})
 	}
 }
 
-// end looks for marks that today has not been told.
-func (r *replay) end() {
-	for lock, c := range r.locks {
-		if !c.seen {
-			r.saw(c, piton.Fence{Lock: lock}, Entry{})
+// checkDeletedMarks checks the locks that were not passed to addCurrentMark.
+func (r *replay) checkDeletedMarks() {
+	for lock, state := range r.locks {
+		if !state.hasRow {
+			r.checkMark(state, piton.Fence{Lock: lock}, Entry{})
 		}
 	}
 }
 
-// older tells whether f can't follow mark: a smaller token, or the same of another holder.
-func older(f, mark piton.Fence) bool {
+// isStale reports whether f has a lower token than mark, or the same token and another holder.
+func isStale(f, mark piton.Fence) bool {
 	return f.Token < mark.Token || f.Token == mark.Token && f.Holder != mark.Holder
 }
 
-func went(from, to piton.Fence) string {
-	return fmt.Sprintf("the mark of %q went from token %d to %s", to.Lock, from.Token, other(to, from))
+func describeChange(from, to piton.Fence) string {
+	return fmt.Sprintf("the mark of %q went from token %d to %s", to.Lock, from.Token, describeToken(to, from))
 }
 
-// other names a token, or what tells it from the same one of f.
-func other(mark, f piton.Fence) string {
+// describeToken describes mark in a way that distinguishes it from f.
+func describeToken(mark, f piton.Fence) string {
 	if mark.Token == f.Token {
 		return "that of another holder"
 	}
 	return fmt.Sprint(mark.Token)
 }
 
-// pass is told a write that a fence has let pass.
-func (r *replay) pass(w Record) {
-	r.unfenced.violated(r.period, fmt.Sprintf("%s of %s needed the lock %q, %s ago, by %s", w.Kind, w.Table, w.Lock, w.Ago.Round(time.Millisecond), w.Who), Entry{Ago: w.Ago})
+func (r *replay) addUnfencedWrite(w Record) {
+	what := fmt.Sprintf("%s of %s needed the lock %q, %s ago, by %s",
+		w.Kind, w.Table, w.Lock, w.Ago.Round(time.Millisecond), w.Who)
+	r.unfenced.addViolation(r.period, what, Entry{Ago: w.Ago})
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/pitonlock/piton"
 )
 
-// history is what a storage that refuses stale holders could have recorded, with its
-// marks at the end.
+// history returns a random valid ledger and the final marks.
 func history(random *rand.Rand) (entries []Entry, marks map[string]piton.Fence) {
 	marks = map[string]piton.Fence{}
 	highest := map[string]piton.Token{}
 	for i := range 40 {
 		lock := strconv.Itoa(random.IntN(3))
-		mark, there := marks[lock]
+		mark, exists := marks[lock]
 		e := Entry{Number: int64(2 * i), Ago: 1, Mark: piton.Fence{Lock: lock}}
-		if there {
+		if exists {
 			e.Mark = mark
 		}
 		switch kind := random.IntN(10); {
-		case there && kind < 6:
+		case exists && kind < 6:
 			e.Table, e.Fence = "t", mark
-		case there && kind == 6:
+		case exists && kind == 6:
 			e.Fence = piton.Fence{Lock: lock}
 			delete(marks, lock)
 		default:
@@ -37,26 +36,25 @@ func history(random *rand.Rand) (entries []Entry, marks map[string]piton.Fence) 
 	return entries, marks
 }
 
-func judge(entries []Entry, marks map[string]piton.Fence) (tokens, overlap Verdict) {
+func replayAll(entries []Entry, marks map[string]piton.Fence) (tokens, overlap Verdict) {
 	r := newReplay(0)
 	for _, e := range entries {
-		r.read(e)
+		r.addEntry(e)
 	}
 	for _, m := range marks {
-		r.today(m)
+		r.addCurrentMark(m)
 	}
-	r.end()
+	r.checkDeletedMarks()
 	return r.tokens.Verdict, r.overlap.Verdict
 }
 
-// Wherever a ledger begins it holds if all was well; whatever is taken out of it, changed
-// places, or is set back, shows.
-func TestReplayJudgesEachHistory(t *testing.T) {
+// Every suffix of a valid ledger holds. A removed seal, a late write or a lowered mark is detected.
+func TestReplayRandomHistories(t *testing.T) {
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		entries, marks := history(random)
 		for first := range entries {
-			if tokens, overlap := judge(entries[first:], marks); tokens != Holds || overlap != Holds {
+			if tokens, overlap := replayAll(entries[first:], marks); tokens != Holds || overlap != Holds {
 				t.Fatalf("seed %d from entry %d: %s, %s", seed, first, tokens, overlap)
 			}
 		}
@@ -65,7 +63,7 @@ func TestReplayJudgesEachHistory(t *testing.T) {
 			lock := e.Fence.Lock
 			seal := e.Table == "" && e.Fence.Token > 0
 			if seal && known[lock] {
-				if tokens, overlap := judge(slices.Delete(slices.Clone(entries), i, i+1), marks); tokens == Holds && overlap == Holds {
+				if tokens, overlap := replayAll(slices.Delete(slices.Clone(entries), i, i+1), marks); tokens == Holds && overlap == Holds {
 					t.Errorf("seed %d without the seal %d: holds", seed, i)
 				}
 			}
@@ -77,14 +75,14 @@ func TestReplayJudgesEachHistory(t *testing.T) {
 			if n := entries[i+1+next]; n.Table == "" && n.Fence.Token > 0 {
 				late := slices.Clone(entries)
 				late[i], late[i+1+next] = n, e
-				if _, overlap := judge(late, marks); overlap != Violated {
+				if _, overlap := replayAll(late, marks); overlap != Violated {
 					t.Errorf("seed %d, the write %d comes after the seal that follows: %s", seed, i, overlap)
 				}
 			}
 		}
 		for lock, m := range marks {
 			back := map[string]piton.Fence{lock: {Lock: lock, Token: m.Token - 1, Holder: m.Holder}}
-			if tokens, _ := judge(entries, back); m.Token > 1 && tokens != Violated {
+			if tokens, _ := replayAll(entries, back); m.Token > 1 && tokens != Violated {
 				t.Errorf("seed %d, the mark of %s is set back: %s", seed, lock, tokens)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-func TestSplitReadsNamesAsSQL(t *testing.T) {
+func TestSplitTableName(t *testing.T) {
 	for name, want := range map[string][]string{
 		`t`:            {"t"},
 		`s.t`:          {"s", "t"},
@@ -23,14 +23,14 @@ func TestSplitReadsNamesAsSQL(t *testing.T) {
 		`""`:           nil,
 		`a\b`:          nil,
 	} {
-		got, err := split(name)
+		got, err := splitTableName(name)
 		if !slices.Equal(got, want) && err == nil || (want == nil) != (err != nil) {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, want)
 		}
 	}
 }
 
-// Whatever is accepted stays inside of the parentheses that it is put into.
+// An accepted expression cannot escape its enclosing parentheses.
 func FuzzExpressionsStayInside(f *testing.F) {
 	for _, seed := range []string{"'a' || b", "f(a, 'x)')", "a) || (b", "'", "a -- b", `"a""b"`, "/*", "a;b", "$1", "a, b"} {
 		f.Add(seed)
@@ -65,7 +65,7 @@ func FuzzExpressionsStayInside(f *testing.F) {
 	})
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsNilDB(t *testing.T) {
 	if _, err := New(nil, sqlguard.Postgres); err == nil {
 		t.Error("a nil database was accepted")
 	}

@@ -1,6 +1,7 @@
--- As the first statement of a transaction it waits for other writers; what reads before
--- it writes fails beside them.
--- name: begin
+-- See postgres.sql for the placeholders and the purpose of each table and query.
+
+-- A transaction that starts with a write waits for other writers. One that reads first fails instead.
+-- name: write-lock
 UPDATE piton_marks SET token = token WHERE 0
 
 -- name: fences
@@ -23,8 +24,8 @@ CREATE TABLE IF NOT EXISTS piton_refusals (
     who       TEXT NOT NULL
 )
 
--- What the transaction that is under way is admitted under. A guard empties it before
--- COMMIT, and nobody else sees what is not committed.
+-- The fences that the current transaction was admitted under. The guard empties the table before
+-- COMMIT, so other connections never see a row.
 -- name: admitted
 CREATE TABLE IF NOT EXISTS piton_admitted (
     "lock"   TEXT COLLATE BINARY NOT NULL PRIMARY KEY,
@@ -33,8 +34,6 @@ CREATE TABLE IF NOT EXISTS piton_admitted (
     recorded INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID
 
--- There are no entries unless piton_recording has its row. A file has one writer at a
--- time, so that the numbers are in the order of the commits.
 -- name: recording
 CREATE TABLE IF NOT EXISTS piton_recording (
     one  INTEGER NOT NULL DEFAULT 1 CHECK (one = 1) PRIMARY KEY,
@@ -75,24 +74,29 @@ BEGIN
     SELECT {{now}}, OLD."lock", OLD.token, OLD.holder FROM piton_recording;
 END
 
--- name: keep
+-- name: prune-trigger
 CREATE TRIGGER piton_record_keep AFTER INSERT ON piton_ledger FOR EACH ROW
 BEGIN
     DELETE FROM piton_ledger WHERE id <= NEW.id - (SELECT keep FROM piton_recording);
 END
 
--- The message of RAISE is constant in SQLite.
+-- In order: record an unadmitted write, reject it unless the mode is observe, prune the records, and
+-- add one ledger entry per admitted lock. RAISE needs a constant message, so it cannot name the lock.
 -- name: trigger
-CREATE TRIGGER {{id}}_{{kind}} AFTER {{kind}} ON {{table}} FOR EACH ROW
+CREATE TRIGGER {{id}}_{{event}} AFTER {{event}} ON {{table}} FOR EACH ROW
 BEGIN
     INSERT INTO piton_refusals (at_us, fence, kind, lock_name, token, age_us, who)
-    SELECT {{now}}, {{key}}, '{{kind}}', needed.name, m.token,
-           CAST((julianday('now') - julianday(m.sealed_at)) * 86400000000 AS INTEGER), 'a process with this file'
+    SELECT {{now}}, {{key}}, '{{event}}', needed.name, m.token,
+           CAST((julianday('now') - julianday(m.sealed_at)) * 86400000000 AS INTEGER), 'a local process'
     FROM ({{needed}}) AS needed LEFT JOIN piton_marks AS m ON m."lock" = needed.name
-    WHERE NOT EXISTS (SELECT 1 FROM piton_admitted AS a JOIN piton_marks AS now ON now."lock" = a."lock" AND now.token = a.token AND now.holder = a.holder WHERE a."lock" = needed.name);
+    WHERE NOT EXISTS (SELECT 1 FROM piton_admitted AS a
+        JOIN piton_marks AS now ON now."lock" = a."lock" AND now.token = a.token AND now.holder = a.holder
+        WHERE a."lock" = needed.name);
     SELECT RAISE(ABORT, {{message}})
     FROM ({{needed}}) AS needed
-    WHERE NOT EXISTS (SELECT 1 FROM piton_admitted AS a JOIN piton_marks AS now ON now."lock" = a."lock" AND now.token = a.token AND now.holder = a.holder WHERE a."lock" = needed.name)
+    WHERE NOT EXISTS (SELECT 1 FROM piton_admitted AS a
+        JOIN piton_marks AS now ON now."lock" = a."lock" AND now.token = a.token AND now.holder = a.holder
+        WHERE a."lock" = needed.name)
     AND NOT EXISTS (SELECT 1 FROM piton_fences WHERE fence = {{key}} AND mode = 'observe');
     DELETE FROM piton_refusals WHERE id <= (SELECT MAX(id) FROM piton_refusals) - 4096;
     INSERT INTO piton_ledger (at_us, fence, lock_name, token, holder, mark_token, mark_holder)
@@ -102,39 +106,30 @@ BEGIN
     UPDATE piton_admitted SET recorded = 1 WHERE recorded = 0 AND "lock" IN (SELECT name FROM ({{needed}}) AS needed);
 END
 
--- name: remember
+-- name: register
 INSERT INTO piton_fences (fence, lock_expression, mode, since_us) VALUES ({{key}}, {{lock-text}}, {{mode}}, {{now}})
 ON CONFLICT (fence) DO UPDATE SET lock_expression = excluded.lock_expression, mode = excluded.mode, since_us = excluded.since_us
 
--- name: uninstall
-DROP TRIGGER IF EXISTS {{id}}_{{kind}}
+-- name: drop-triggers
+DROP TRIGGER IF EXISTS {{id}}_INSERT;
+DROP TRIGGER IF EXISTS {{id}}_UPDATE;
+DROP TRIGGER IF EXISTS {{id}}_DELETE
 
--- name: unsupport-mark-insert
-DROP TRIGGER IF EXISTS piton_record_mark_insert
-
--- name: unsupport-mark-update
-DROP TRIGGER IF EXISTS piton_record_mark_update
-
--- name: unsupport-mark-delete
-DROP TRIGGER IF EXISTS piton_record_mark_delete
-
--- name: drop-keep
+-- name: drop-ledger-triggers
+DROP TRIGGER IF EXISTS piton_record_mark_insert;
+DROP TRIGGER IF EXISTS piton_record_mark_update;
+DROP TRIGGER IF EXISTS piton_record_mark_delete;
 DROP TRIGGER IF EXISTS piton_record_keep
 
--- name: unsupport-ledger
-DROP TABLE IF EXISTS piton_ledger
-
--- name: unsupport-recording
-DROP TABLE IF EXISTS piton_recording
-
--- name: unsupport-refusals
-DROP TABLE IF EXISTS piton_refusals
-
--- name: unsupport-fences
-DROP TABLE IF EXISTS piton_fences
-
--- name: unsupport-admitted
+-- name: drop-shared
+DROP TABLE IF EXISTS piton_ledger;
+DROP TABLE IF EXISTS piton_recording;
+DROP TABLE IF EXISTS piton_refusals;
+DROP TABLE IF EXISTS piton_fences;
 DROP TABLE IF EXISTS piton_admitted
+
+-- name: ledger-marks
+SELECT "lock", token, holder FROM piton_marks WHERE "lock" IN (SELECT lock_name FROM piton_ledger)
 
 -- name: find
 SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND lower(name) = lower(?)
@@ -142,14 +137,13 @@ SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND lower(n
 -- name: columns
 SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1 ORDER BY cid
 
--- name: untouched
+-- name: triggers-intact
 SELECT COUNT(*) = 3 FROM sqlite_master WHERE type = 'trigger' AND lower(name) IN ('{{id}}_insert', '{{id}}_update', '{{id}}_delete')
 
--- name: triggers
+-- name: count-triggers
 SELECT COUNT(*) FROM sqlite_master WHERE type = 'trigger' AND name IN ('{{id}}_INSERT', '{{id}}_UPDATE', '{{id}}_DELETE')
 
--- The table that has the triggers, where another one has taken its name and has none.
--- name: elsewhere
+-- name: replaced-table
 SELECT (SELECT g.tbl_name FROM sqlite_master AS g WHERE g.type = 'trigger' AND g.name = '{{id}}_INSERT')
 FROM sqlite_master AS t WHERE t.type = 'table' AND lower(t.name) = lower({{key}})
     AND NOT EXISTS (SELECT 1 FROM sqlite_master AS g WHERE g.type = 'trigger' AND g.name = '{{id}}_INSERT' AND lower(g.tbl_name) = lower(t.name))

@@ -11,146 +11,138 @@ import (
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
 
-// Status is one fence and what it has let pass.
+// Status describes an installed fence. Durations are measured by the database's clock.
 type Status struct {
-	Fence   Fence         // Table is schema.table, or table, without quotes
-	Since   time.Duration // how long ago it was installed, by the database's clock
-	Missing string        // what is not there any more of the table or its triggers; "" when all is in place
-	Passed  int           // recorded writes that would have been refused, of the newest 4096 of all tables
-	Ago     time.Duration // how long ago the newest of them was, by the database's clock; 0 when there is none
+	Fence   Fence         // Table is unquoted: schema.table, or table on SQLite
+	Since   time.Duration // time since installation
+	Missing string        // what is broken, such as a dropped trigger; "" if the fence works
+	Passed  int           // number of retained [Record] values for this table
+	Ago     time.Duration // age of the newest record; 0 if there is none
 }
 
-// Record is a write that would have been refused.
+// Record describes a write that [Enforce] would have rejected. PostgreSQL makes one record per
+// transaction, table and kind of statement; MySQL and MariaDB one per statement; SQLite one per row.
+// The database retains the newest 4096.
 type Record struct {
-	Ago   time.Duration // how long ago it was, by the database's clock
+	Ago   time.Duration // by the database's clock
 	Table string        // as in [Status]
-	Kind  string        // INSERT, UPDATE, DELETE, TRUNCATE
-	Lock  string        // the lock of the first such row of its transaction; "" when the expression was NULL
-	Token piton.Token   // of the lock's mark then; 0 when there was none
-	Age   time.Duration // of that mark; 0 when there was none
-	Who   string        // user, address and program, as far as the database knows them
+	Kind  string        // INSERT, UPDATE, DELETE or TRUNCATE
+	Lock  string        // lock of the first offending row; "" if the expression was NULL
+	Token piton.Token   // the lock's high-water mark at the time; 0 if there was none
+	Age   time.Duration // age of that mark at the time
+	Who   string        // the user, address and application, where the database knows them
 }
 
-// Status returns all fences, sorted by table. A database in which none was ever
-// installed has none.
+// Status returns the installed fences, if any, sorted by table.
 func (f *Fences) Status(ctx context.Context) ([]Status, error) {
-	query := `SELECT f.fence, f.lock_expression, f.mode, ` + f.dialect.now() + ` - f.since_us,
+	query := `SELECT f.fence, f.lock_expression, f.mode, ` + f.dialect.now + ` - f.since_us,
 	(SELECT COUNT(*) FROM piton_refusals r WHERE r.fence = f.fence),
-	(SELECT ` + f.dialect.now() + ` - MAX(at_us) FROM piton_refusals r WHERE r.fence = f.fence)
+	(SELECT ` + f.dialect.now + ` - MAX(at_us) FROM piton_refusals r WHERE r.fence = f.fence)
 FROM piton_fences f ORDER BY f.fence`
-	rows, err := f.db.QueryContext(ctx, query)
-	if err != nil {
-		if sqlerr.MissingTable(err) {
-			return nil, nil
-		}
-		return nil, fmt.Errorf("sqlfence: status: %w", err)
-	}
-	defer rows.Close()
 	var all []Status
-	for rows.Next() {
+	err := forEachRow(ctx, f.db, query, func(rows *sql.Rows) error {
 		var s Status
 		var since int64
 		var ago sql.NullInt64
 		if err := rows.Scan(&s.Fence.Table, &s.Fence.Lock, &s.Fence.Mode, &since, &s.Passed, &ago); err != nil {
-			return nil, fmt.Errorf("sqlfence: status: %w", err)
+			return err
 		}
 		s.Since = time.Duration(since) * time.Microsecond
 		s.Ago = time.Duration(ago.Int64) * time.Microsecond
 		all = append(all, s)
+		return nil
+	})
+	if sqlerr.MissingTable(err) {
+		return nil, nil
 	}
-	if err := rows.Err(); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("sqlfence: status: %w", err)
 	}
 	for i := range all {
-		if all[i].Missing, err = f.missing(ctx, all[i].Fence); err != nil {
+		if all[i].Missing, err = f.diagnose(ctx, all[i].Fence); err != nil {
 			return nil, fmt.Errorf("sqlfence: status: %w", err)
 		}
 	}
 	return all, nil
 }
 
-// missing says what is not in place of a fence.
-func (f *Fences) missing(ctx context.Context, fence Fence) (string, error) {
-	key := fence.Table
-	var there int
-	err := f.db.QueryRowContext(ctx, f.dialect.countTriggers(target{key: key})).Scan(&there)
+// diagnose returns [Status.Missing] for a fence.
+func (f *Fences) diagnose(ctx context.Context, fence Fence) (string, error) {
+	d, key := f.dialect, fence.Table
+	var enabled int
+	if err := f.db.QueryRowContext(ctx, d.fenceQuery("count-triggers", key)).Scan(&enabled); err != nil {
+		return "", err
+	}
+	if enabled < d.triggerCount {
+		return fmt.Sprintf("%d of %d triggers are missing or disabled, so writes are not checked",
+			d.triggerCount-enabled, d.triggerCount), nil
+	}
+	replaced, err := queryStrings(ctx, f.db, d.fenceQuery("replaced-table", key))
 	if err != nil {
 		return "", err
 	}
-	if there >= f.dialect.triggers() {
-		others, err := column(ctx, f.db, f.dialect.elsewhere(target{key: key}))
-		if err != nil || len(others) > 0 {
-			return fmt.Sprintf("its triggers are on %s, and the table that has its name by now has none, so that writes are not checked", strings.Join(others, "")), err
-		}
-		if failing := f.failing(ctx, fence); failing != "" {
-			return failing, nil
-		}
-		return f.bare(ctx, key)
+	if len(replaced) > 0 {
+		return fmt.Sprintf("the table was replaced and its triggers are on %s, so writes are not checked", replaced[0]), nil
 	}
-	return fmt.Sprintf("%d of %d triggers are missing or disabled, so that writes are not checked", f.dialect.triggers()-there, f.dialect.triggers()), nil
+	if problem := f.brokenDependency(ctx, fence); problem != "" || d != postgresDialect {
+		return problem, nil
+	}
+	partitions, err := queryStrings(ctx, f.db, d.fenceQuery("unfenced-partitions", key))
+	if err != nil || len(partitions) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("a trigger is missing or disabled on %s, so TRUNCATE or other writes are not checked; reinstall the fence",
+		strings.Join(partitions, ", ")), nil
 }
 
-// failing says that the fence has lost its procedure, or the lock expression a column or a
-// function, since it was installed. SQLite puts the new name of a column into the triggers, and keeps those that are used.
-func (f *Fences) failing(ctx context.Context, fence Fence) string {
-	if _, is := f.dialect.(sqlite); is {
-		return ""
+// brokenDependency describes a procedure, user, column or function that the triggers need and that
+// no longer exists. It ignores other errors, since the caller may lack access to the table.
+func (f *Fences) brokenDependency(ctx context.Context, fence Fence) string {
+	if f.dialect == sqliteDialect {
+		return "" // SQLite updates triggers on a rename and will not drop a column they use
 	}
 	schema, table, _ := strings.Cut(fence.Table, ".")
-	t, err := f.dialect.find(ctx, f.db, doublequote(schema)+"."+doublequote(table))
+	t, err := f.dialect.findTable(ctx, f.db, doubleQuote(schema)+"."+doubleQuote(table))
 	if err != nil {
 		return ""
 	}
-	if m, is := f.dialect.(mysql); is {
+	if f.dialect == mysqlDialect {
 		conn, err := f.db.Conn(ctx)
 		if err != nil {
 			return ""
 		}
-		fault := m.fault(ctx, conn)
-		_ = conn.Close() // it may be the only one
-		switch fault {
-		case noProcedure:
-			return "the procedure piton_require is missing, as after a restored dump that was made without --routines, so that every write fails"
-		case noDefiner:
-			return "the database user who has installed it is gone, so that every write fails"
+		code := mysqlTestCall(ctx, conn)
+		_ = conn.Close() // not deferred: the pool may have only this connection
+		switch code {
+		case mysqlUnknownRoutine:
+			return "the procedure piton_require is missing (dumped without --routines?), so every write fails"
+		case mysqlUnknownDefiner:
+			return "the user who installed it was dropped, so every write fails"
 		}
 	}
-	_, err = f.db.ExecContext(ctx, fmt.Sprintf("SELECT (%s\n) FROM %s WHERE 1 = 0", fence.Lock, f.dialect.rows(t, fence.Lock)))
-	if state, number := sqlerr.State(err), sqlerr.MySQL(err); state != "42703" && state != "42883" && number != 1054 && number != 1305 {
-		return "" // who looks may lack the privilege to read the table
+	query := fmt.Sprintf("SELECT (%s\n) FROM %s WHERE 1 = 0", fence.Lock, f.dialect.rowSource(t, fence.Lock))
+	if _, err := f.db.ExecContext(ctx, query); isUndefinedName(err) {
+		return fmt.Sprintf("the lock expression %s is no longer valid, so every write fails: %v", fence.Lock, err)
 	}
-	return fmt.Sprintf("the database does not understand the lock expression %s any more, so that every write fails: %v", fence.Lock, err)
+	return ""
 }
 
-// bare names the partitions that a fence does not cover whole, where there can be some.
-func (f *Fences) bare(ctx context.Context, key string) (string, error) {
-	d, ok := f.dialect.(interface{ bare(target) string })
-	if !ok {
-		return "", nil
-	}
-	parts, err := column(ctx, f.db, d.bare(target{key: key}))
-	if err != nil || len(parts) == 0 {
-		return "", err
-	}
-	return fmt.Sprintf("a trigger is missing or disabled on %s, so that a TRUNCATE there, at least, is not checked; install the fence again, as after each new partition", strings.Join(parts, ", ")), nil
-}
-
-// Records returns the newest recorded writes, the newest first, at most limit (0: all
-// that are kept). table "" stands for all tables.
+// Records returns up to limit records for table, newest first. An empty table means all tables,
+// and a limit of 0 means no limit. It returns [ErrNoFence] if the table has no fence.
 func (f *Fences) Records(ctx context.Context, table string, limit int) ([]Record, error) {
-	which := ""
+	clauses := ""
 	if table != "" {
-		t, err := f.fenced(ctx, table)
+		t, err := f.findFence(ctx, table)
 		if err != nil {
 			return nil, err
 		}
-		which = " WHERE fence = " + literal(t.key)
+		clauses = " WHERE fence = " + quoteString(t.key)
 	}
-	which += " ORDER BY id DESC"
+	clauses += " ORDER BY id DESC"
 	if limit > 0 {
-		which += fmt.Sprintf(" LIMIT %d", limit)
+		clauses += fmt.Sprintf(" LIMIT %d", limit)
 	}
-	all, err := f.records(ctx, f.db, which)
+	all, err := f.queryRecords(ctx, f.db, clauses)
 	if err != nil {
 		if sqlerr.MissingTable(err) {
 			return nil, nil
@@ -160,9 +152,9 @@ func (f *Fences) Records(ctx context.Context, table string, limit int) ([]Record
 	return all, nil
 }
 
-func (f *Fences) records(ctx context.Context, q queryer, which string) (all []Record, err error) {
-	query := "SELECT " + f.dialect.now() + " - at_us, fence, kind, lock_name, token, age_us, who FROM piton_refusals" + which
-	err = forEach(ctx, q, query, func(rows *sql.Rows) error {
+func (f *Fences) queryRecords(ctx context.Context, q querier, clauses string) (all []Record, err error) {
+	query := "SELECT " + f.dialect.now + " - at_us, fence, kind, lock_name, token, age_us, who FROM piton_refusals" + clauses
+	err = forEachRow(ctx, q, query, func(rows *sql.Rows) error {
 		var r Record
 		var ago, token, age sql.NullInt64
 		var lock []byte

@@ -4,44 +4,44 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
-// Verdict is what the ledger says of a claim.
+// Verdict is the result of checking a [Claim].
 type Verdict string
 
-// The verdicts.
+// Possible verdicts.
 const (
 	Holds    Verdict = "holds"
 	Violated Verdict = "violated"
-	Unknown  Verdict = "unknown" // nothing speaks against it, but something was not recorded
+	Unknown  Verdict = "unknown" // no violation was found, but the record is incomplete
 )
 
-// Claim is one thing that fences are for, and whether it was so.
+// Claim is a property that [Fences.Verify] checks.
 type Claim struct {
-	Name    string // TokensGrow, NoOverlap, NoUnfencedWrite
-	Text    string
+	Name    string // TokensGrow, NoOverlap or NoUnfencedWrite
+	Text    string // a one-line description
 	Verdict Verdict
-	Count   int       // of what decided a verdict other than [Holds]
-	Found   []Finding // the first ten of them
+	Count   int       // number of findings behind the verdict; 0 for [Holds]
+	Found   []Finding // the first ten findings
 }
 
-// Finding is what speaks against a claim, or why it cannot be known.
+// Finding describes a violation, or a gap in the record.
 type Finding struct {
 	What    string
-	Entries []Entry // that show it, in their order
+	Entries []Entry // the evidence, in ledger order; may be empty
 }
 
-// Proof is what [Fences.Verify] found.
+// Proof is the result of [Fences.Verify].
 type Proof struct {
-	Since  time.Duration // how long ago the time begins that all claims cover; of before they have what was recorded
-	Seals  int           // in the ledger: marks that were raised
-	Writes int           // in the ledger: one for each transaction and lock
+	Since  time.Duration // how far back every claim is covered; findings may be older
+	Seals  int           // ledger entries that raised a mark
+	Writes int           // ledger entries for writes, one per transaction and lock
 	Claims []Claim
 }
 
-// Verdict is [Violated] if that is the verdict of a claim, else [Unknown] if that is, else
-// [Holds].
+// Verdict returns the worst verdict of all claims: [Violated], then [Unknown], then [Holds].
 func (p *Proof) Verdict() Verdict {
 	all := Holds
 	for _, c := range p.Claims {
@@ -52,109 +52,121 @@ func (p *Proof) Verdict() Verdict {
 	return all
 }
 
-const mostFound = 10
+const maxFindings = 10
 
-func (c *Claim) violated(period time.Duration, what string, entries ...Entry) {
-	c.found(Violated, period, what, entries)
+func (c *Claim) addViolation(period time.Duration, what string, entries ...Entry) {
+	c.addFinding(Violated, period, what, entries)
 }
 
-func (c *Claim) unknown(period time.Duration, what string, entries ...Entry) {
-	c.found(Unknown, period, what, entries)
+func (c *Claim) addGap(period time.Duration, what string, entries ...Entry) {
+	c.addFinding(Unknown, period, what, entries)
 }
 
-// found adds a finding unless it is older than period, or of no weight any more.
-func (c *Claim) found(v Verdict, period time.Duration, what string, entries []Entry) {
-	shown := entries[:0:0]
-	for i, e := range entries {
-		if e.Number > 0 && (i == 0 || e.Number != entries[i-1].Number) {
-			shown = append(shown, e)
-		}
-	}
-	if last := len(entries) - 1; period > 0 && last >= 0 && entries[last].Ago > period || c.Verdict == Violated && v == Unknown {
+// addFinding records a finding, unless it is older than period or the verdict is already worse.
+func (c *Claim) addFinding(v Verdict, period time.Duration, what string, entries []Entry) {
+	tooOld := period > 0 && len(entries) > 0 && entries[len(entries)-1].Ago > period
+	outranked := c.Verdict == Violated && v == Unknown
+	if tooOld || outranked {
 		return
+	}
+	evidence := []Entry{}
+	for i, e := range entries {
+		repeated := i > 0 && e.Number == entries[i-1].Number
+		if e.Number > 0 && !repeated { // number 0 is a placeholder, not a ledger entry
+			evidence = append(evidence, e)
+		}
 	}
 	if c.Verdict != v {
 		c.Verdict, c.Count, c.Found = v, 0, nil
 	}
-	if c.Count++; c.Count <= mostFound {
-		c.Found = append(c.Found, Finding{what, shown})
+	if c.Count++; c.Count <= maxFindings {
+		c.Found = append(c.Found, Finding{what, evidence})
 	}
 }
 
-// Verify replays the ledger and says whether the storage was only ever written to by
-// the newest holder of each lock. [ErrNoLedger] when there is none, see
-// [Fences.StartLedger].
+// Verify replays the ledger to check that only the newest holder of each lock wrote to the fenced
+// tables. It returns [ErrNoLedger] if the ledger is off; see [Fences.StartLedger].
 //
-// period is how far to look back; 0 means as far as the ledger, and the record of each
-// table, goes: the Since of the [Proof] is when the last of them begins. What they do not
-// cover of a period that is given is [Unknown]. So it is when triggers are missing, or have
-// been missing or disabled in between; SQLite does not know the latter.
+// period is how far to look back; 0 means as far as the records go. A claim is [Unknown] if the
+// ledger or a fence is younger than period, or if triggers are or were missing or disabled. SQLite
+// cannot detect a trigger that was dropped and recreated.
 func (f *Fences) Verify(ctx context.Context, period time.Duration) (*Proof, error) {
 	r := newReplay(period)
-	err := f.replay(ctx, r)
+	err := f.replayLedger(ctx, r)
 	var since time.Duration
 	if err == nil {
-		since, err = f.covered(ctx, r)
+		since, err = f.checkCoverage(ctx, r)
 	}
 	switch {
 	case errors.Is(err, ErrNoLedger):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("sqlfence: verify: %w", explain(err))
+		return nil, fmt.Errorf("sqlfence: verify: %w", withHint(err))
 	}
 	return &Proof{Since: since, Seals: r.seals, Writes: r.writes, Claims: []Claim{r.tokens, r.overlap, r.unfenced}}, nil
 }
 
-// covered looks for what may have happened without an entry, and returns since when
-// nothing has: without a period that is since the newest fence was installed, before which
-// its table may have had none.
-func (f *Fences) covered(ctx context.Context, r *replay) (since time.Duration, err error) {
-	unknown := func(what string, claims ...*Claim) {
+// checkCoverage marks claims unknown if events may have gone unrecorded, and returns [Proof.Since].
+func (f *Fences) checkCoverage(ctx context.Context, r *replay) (since time.Duration, err error) {
+	addGap := func(what string, claims ...*Claim) {
 		for _, c := range claims {
-			c.unknown(r.period, what)
+			c.addGap(r.period, what)
 		}
 	}
 	switch {
-	case r.began == 0:
-		unknown("the ledger has lost all its entries", &r.tokens, &r.overlap, &r.unfenced)
-	case r.period > r.began:
-		unknown(fmt.Sprintf("the ledger goes back %s only", r.began.Round(time.Second)), &r.tokens, &r.overlap, &r.unfenced)
+	case r.span == 0:
+		addGap("the ledger's entries were deleted", &r.tokens, &r.overlap, &r.unfenced)
+	case r.period > r.span:
+		addGap(fmt.Sprintf("the ledger goes back only %s", r.span.Round(time.Second)), &r.tokens, &r.overlap, &r.unfenced)
 	}
-	var untouched bool
-	err = f.db.QueryRowContext(ctx, f.dialect.untouched(marksID, ledgerBegan)).Scan(&untouched)
+	intact, err := f.ledgerTriggersIntact(ctx)
 	if err != nil {
 		return 0, err
 	}
-	if !untouched {
-		unknown("the triggers on piton_marks are missing, or have been for a while; start the ledger again", &r.tokens)
+	if !intact {
+		addGap("the triggers on piton_marks are missing or were disabled; restart the ledger", &r.tokens)
 	}
 	all, err := f.Status(ctx)
 	if err != nil {
 		return 0, err
 	}
-	since = r.began
+	since = r.span
 	if r.period > 0 {
-		since = min(r.period, r.began)
+		since = min(r.period, r.span)
 	}
 	if len(all) == 0 {
-		unknown("no table has a fence any more, so that the ledger sees no writes", &r.overlap, &r.unfenced)
+		addGap("no table has a fence, so writes are not recorded", &r.overlap, &r.unfenced)
 	}
 	for _, s := range all {
 		if r.period == 0 {
 			since = min(since, s.Since)
 		}
 		t := target{key: s.Fence.Table}
-		if err := f.db.QueryRowContext(ctx, f.dialect.untouched(t.id(), "(SELECT since_us FROM piton_fences WHERE fence = "+literal(t.key)+")")).Scan(&untouched); err != nil {
+		installedAt := "(SELECT since_us FROM piton_fences WHERE fence = " + quoteString(t.key) + ")"
+		intact, err := f.triggersIntact(ctx, t.triggerPrefix(), installedAt)
+		if err != nil {
 			return 0, err
 		}
 		switch {
 		case s.Missing != "":
-			unknown(s.Fence.Table+": "+s.Missing, &r.overlap, &r.unfenced)
-		case !untouched:
-			unknown(s.Fence.Table+": triggers have been missing or disabled for a while; install the fence again", &r.overlap, &r.unfenced)
+			addGap(s.Fence.Table+": "+s.Missing, &r.overlap, &r.unfenced)
+		case !intact:
+			addGap(s.Fence.Table+": triggers were temporarily missing or disabled; reinstall the fence", &r.overlap, &r.unfenced)
 		case r.period > s.Since:
-			unknown(fmt.Sprintf("%s: the fence was installed %s ago", s.Fence.Table, s.Since.Round(time.Second)), &r.overlap, &r.unfenced)
+			addGap(fmt.Sprintf("%s: the fence was installed %s ago", s.Fence.Table, s.Since.Round(time.Second)), &r.overlap, &r.unfenced)
 		}
 	}
 	return since, nil
+}
+
+// triggersIntact reports whether the triggers with the given prefix exist and, as far as the
+// database can tell, are unchanged since a time given as SQL, in microseconds.
+func (f *Fences) triggersIntact(ctx context.Context, prefix, since string) (intact bool, err error) {
+	query := strings.NewReplacer("{{id}}", prefix, "{{since}}", since).Replace(f.dialect.templates["triggers-intact"])
+	err = f.db.QueryRowContext(ctx, query).Scan(&intact)
+	return intact, err
+}
+
+func (f *Fences) ledgerTriggersIntact(ctx context.Context) (bool, error) {
+	return f.triggersIntact(ctx, "piton_record_mark", "(SELECT at_us FROM piton_ledger ORDER BY id LIMIT 1)")
 }

@@ -104,7 +104,7 @@ func TestGuardTenantSchemas(t *testing.T) {
 		must(t, tenant.Seal(ctx, f))
 		err = tenant.put(ctx, f, "k", 1)
 		wantNotAdmitted(t, "a write under other marks", err)
-		wantLine(t, "a write under other marks", err, "by the marks in public.piton_marks", "piton_tenant.piton_marks")
+		wantLine(t, "a write under other marks", err, "in public.piton_marks", "piton_tenant.piton_marks")
 
 		alone := b.open(t, withUser(t, dsn, "piton_tenant")+"&search_path=piton_tenant")
 		must(t, alone.Migrate(ctx), alone.Seal(ctx, f))

@@ -54,7 +54,7 @@ func TestLongBlockingTransactionIsNamed(t *testing.T) {
 			}
 			expectOneLineFailures(t, []failureCase{
 				{code: exitUnavailable, want: []string{"a transaction under an earlier fence is still open; wait, or find it "}, args: []string{"run", "--ttl", "10s", "--guard", url, "l", "--", "echo", "it ran"}},
-				{code: exitUnavailable, want: []string{"a transaction that takes long is using the table; nothing was changed, try again"}, args: []string{"guard", "install", "--storage", url, "--table", "a", "--lock", "'a'"}},
+				{code: exitUnavailable, want: []string{"a long transaction is using the table; nothing was changed, try again"}, args: []string{"guard", "install", "--storage", url, "--table", "a", "--lock", "'a'"}},
 			})
 		})
 	}
