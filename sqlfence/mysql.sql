@@ -244,9 +244,11 @@ FROM information_schema.TABLES WHERE TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATA
 -- name: columns
 SELECT COLUMN_NAME FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION
 
+-- The ledger's triggers have the same names in every database, so count only this one's.
 -- name: triggers-intact
 SELECT COUNT(*) = 3 FROM information_schema.TRIGGERS
 WHERE TRIGGER_NAME IN ('{{id}}_insert', '{{id}}_update', '{{id}}_delete') AND COALESCE(UNIX_TIMESTAMP(CREATED) < {{since}} / 1000000 + 1, TRUE)
+    AND (EVENT_OBJECT_TABLE <> 'piton_marks' OR TRIGGER_SCHEMA = DATABASE())
 
 -- name: count-triggers
 SELECT COUNT(*) FROM information_schema.TRIGGERS WHERE TRIGGER_NAME IN ('{{id}}_insert', '{{id}}_update', '{{id}}_delete')
