@@ -15,7 +15,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// A partition is emptied by its own name, and partitions come and go.
+// Partitions can be truncated directly, and are added and detached after installation.
 func TestFenceOnPartitions(t *testing.T) {
 	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
@@ -66,12 +66,8 @@ func TestFenceOnPartitions(t *testing.T) {
 	})
 }
 
-// Nobody knows what was written while a table had no fence.
-func TestVerifySpeaksOfNoTimeWithoutAFence(t *testing.T) {
-	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.again() {
-			return
-		}
+func TestLedgerCoverageExcludesUnfencedPeriod(t *testing.T) {
+	ledgeredOn(t, primaryBackends, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE more (k integer)")
 		must(t, fences.Install(ctx, sqlfence.Fence{Table: "more", Lock: "'more'", Mode: sqlfence.Enforce}))
@@ -84,22 +80,21 @@ func TestVerifySpeaksOfNoTimeWithoutAFence(t *testing.T) {
 			return p.Since
 		}
 		if got := since(); got < time.Hour {
-			t.Errorf("with fences all the time, it speaks of the last %v; want an hour", got)
+			t.Errorf("with fences all the time, the proof covers the last %v; want an hour", got)
 		}
 		must(t, fences.Uninstall(ctx, "numbers"), s.unfenced(ctx, "INSERT INTO numbers VALUES ('k', 1)"))
 		must(t, fences.Install(ctx, sqlfence.Fence{Table: "numbers", Lock: lockOfK(s.dialect), Mode: sqlfence.Enforce}))
 		if got := since(); got >= time.Hour {
-			t.Errorf("it speaks of the last %v, in which the table had no fence", got)
+			t.Errorf("the proof covers the last %v, in which the table had no fence", got)
 		}
 	})
 }
 
-// A transaction under REPEATABLE READ sees neither the mode of a fence that came after its first
-// read nor, of the first fence, the tables: the mode of the installation holds for it.
+// A REPEATABLE READ snapshot older than the fence cannot see its row, so the initial mode applies.
 func TestFenceIsNewerThanATransaction(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect == sqlguard.SQLite || b.again() {
-			return // SQLite lets nobody write who does not see the newest state
+		if b.dialect == sqlguard.SQLite || b.isAlternateDriver() {
+			return // SQLite cannot write from an old snapshot
 		}
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE more (k varchar(20), v bigint)")
@@ -126,10 +121,10 @@ func TestFenceIsNewerThanATransaction(t *testing.T) {
 					wantNotAdmitted(t, "a transaction that is older than the fence of "+table, err)
 					must(t, old.Rollback())
 				} else if err := errors.Join(err, old.Commit()); err != nil {
-					t.Errorf("the fence of %s, which only observes, has refused a transaction that is older: %v", table, err)
+					t.Errorf("the fence of %s, which only observes, has rejected a transaction that is older: %v", table, err)
 				}
 				if err := insert(admitted, table, "admitted"); err != nil && m == sqlfence.Observe {
-					t.Errorf("the fence of %s, which only observes, has refused a transaction that was admitted before it: %v", table, err)
+					t.Errorf("the fence of %s, which only observes, has rejected a transaction that was admitted before it: %v", table, err)
 				}
 				must(t, admitted.Rollback())
 			}
@@ -145,11 +140,10 @@ func TestFenceIsNewerThanATransaction(t *testing.T) {
 	})
 }
 
-// What a fence lets pass, and records, waits for no other transaction, and none for it: neither
-// an acquisition nor whoever removes the oldest records.
-func TestFenceThatObservesKeepsNobodyWaiting(t *testing.T) {
+// Recording an observed write blocks neither a seal nor the pruning of old records.
+func TestLongFenceObserveDoesNotBlock(t *testing.T) {
 	backends := guardBackends
-	if !isMySQL { // MariaDB has every SELECT of a trigger lock what it reads there
+	if !isMySQL { // with statement logging, triggers lock what they read
 		logs := servertest.StartMariaDB(t, "--log-bin", "--binlog-format=MIXED")
 		backends = append(slices.Clone(backends), sqlBackend{"mariadb-logs-statements", "mysql", sqlguard.MySQL, func(tb testing.TB) string { return logs.NewDatabase(tb).DSN() }})
 	}
@@ -183,11 +177,11 @@ func TestFenceThatObservesKeepsNobodyWaiting(t *testing.T) {
 	})
 }
 
-// MariaDB does not undo what a function writes that keeps the refusal to itself. That shows.
-func TestFenceWhoseRefusalIsSwallowedShows(t *testing.T) {
+// MariaDB keeps the write of a function that swallows the rejection. Verify reports it.
+func TestLedgerReportsSwallowedRejection(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.dialect != sqlguard.MySQL || isMySQL || b.again() {
-			return // what fails is undone elsewhere, and MySQL records nothing of it
+		if b.dialect != sqlguard.MySQL || isMySQL || b.isAlternateDriver() {
+			return // other databases roll back the write, and MySQL does not record it
 		}
 		s.exec(t, `CREATE FUNCTION careless() RETURNS integer MODIFIES SQL DATA
 			BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO numbers VALUES ('k', 1); RETURN 1; END`)

@@ -33,7 +33,7 @@ func (s *sqlStore) catalog(tb testing.TB) string {
 	return text.String
 }
 
-func TestFenceIsNotInstalledByHalves(t *testing.T) {
+func TestFenceInstallIsAtomic(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, "CREATE TABLE accounts (id integer PRIMARY KEY, owner varchar(600))")
 		s.exec(t, "CREATE TABLE empty_one (id integer PRIMARY KEY, owner varchar(600))")
@@ -46,32 +46,32 @@ func TestFenceIsNotInstalledByHalves(t *testing.T) {
 			return sqlfence.Fence{Table: table, Lock: lock, Mode: sqlfence.Enforce}
 		}
 		for want, f := range map[string]sqlfence.Fence{
-			"no table nowhere":     enforce("nowhere", "'x'"),
-			"view":                 enforce("shown", "'x'"),
-			"not understood":       enforce("", "'x'"),
-			"name":                 enforce(`"accounts`, "'x'"),
-			"is empty":             enforce("accounts", " "),
-			"does not understand":  enforce("accounts", "'a' 'b' 'c' *"),
-			"no_such_column":       enforce("accounts", "no_such_column"),
-			"is NULL for a row":    enforce("accounts", "owner"),
-			"NULL or empty":        enforce("empty_one", "NULL"),
-			"empty for":            enforce("empty_one", "''"),
-			"more than 512 bytes":  enforce("accounts", "COALESCE(owner, 'none')"),
-			"not closed":           enforce("accounts", "COALESCE(owner, 'none'"),
-			"closes a parenthesis": enforce("accounts", "'a') OR ('b'"),
-			"semicolon":            enforce("accounts", "'a'; DROP TABLE accounts; SELECT 'b'"),
-			"comment":              enforce("accounts", "'a' -- "),
-			"a comment":            enforce("accounts", "'a' /* "),
-			"has a quote":          enforce("accounts", "'a"),
-			"backslash":            enforce("accounts", `'a\'`),
-			"has several values":   enforce("accounts", "'a', 'b'"),
-			"understand it: ":      enforce("accounts", "COUNT(*)"),
-			"database does not":    enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "ctid", sqlguard.MySQL: "_rowid", sqlguard.SQLite: "rowid"}[s.dialect]), // which triggers do not have
-			"table of Piton's own": enforce("piton_marks", "'x'"),
-			"it is ":               enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "now()", sqlguard.MySQL: "x'ff'", sqlguard.SQLite: "x'ff'"}[s.dialect]),
+			"no table nowhere":            enforce("nowhere", "'x'"),
+			"view":                        enforce("shown", "'x'"),
+			"invalid table name":          enforce("", "'x'"),
+			"name":                        enforce(`"accounts`, "'x'"),
+			"is empty":                    enforce("accounts", " "),
+			"cannot evaluate":             enforce("accounts", "'a' 'b' 'c' *"),
+			"no_such_column":              enforce("accounts", "no_such_column"),
+			"is NULL for an existing row": enforce("accounts", "owner"),
+			"NULL or empty":               enforce("empty_one", "NULL"),
+			"empty for":                   enforce("empty_one", "''"),
+			"more than 512 bytes":         enforce("accounts", "COALESCE(owner, 'none')"),
+			"not closed":                  enforce("accounts", "COALESCE(owner, 'none'"),
+			"closes a parenthesis":        enforce("accounts", "'a') OR ('b'"),
+			"semicolon":                   enforce("accounts", "'a'; DROP TABLE accounts; SELECT 'b'"),
+			"comment":                     enforce("accounts", "'a' -- "),
+			"a comment":                   enforce("accounts", "'a' /* "),
+			"has a quote":                 enforce("accounts", "'a"),
+			"backslash":                   enforce("accounts", `'a\'`),
+			"has several values":          enforce("accounts", "'a', 'b'"),
+			"evaluate it: ":               enforce("accounts", "COUNT(*)"),
+			"database cannot":             enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "ctid", sqlguard.MySQL: "_rowid", sqlguard.SQLite: "rowid"}[s.dialect]), // which triggers do not have
+			"belongs to Piton":            enforce("piton_marks", "'x'"),
+			"it is ":                      enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "now()", sqlguard.MySQL: "x'ff'", sqlguard.SQLite: "x'ff'"}[s.dialect]),
 			map[sqlguard.Dialect]string{sqlguard.Postgres: "does not exist", sqlguard.MySQL: "write CONCAT(", sqlguard.SQLite: "there is no column"}[s.dialect]: enforce("accounts", `'account:' || "no_such_one"`),
-			"has another value each time": enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "'a' || random()", sqlguard.MySQL: "CONCAT('a', RAND())", sqlguard.SQLite: "'a' || random()"}[s.dialect]),
-			`no mode "on" here; want`:     {Table: "accounts", Lock: "'x'", Mode: "on"},
+			"is not deterministic":        enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "'a' || random()", sqlguard.MySQL: "CONCAT('a', RAND())", sqlguard.SQLite: "'a' || random()"}[s.dialect]),
+			`unsupported mode "on"; want`: {Table: "accounts", Lock: "'x'", Mode: "on"},
 		} {
 			err := fences.Install(t.Context(), f)
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
@@ -104,8 +104,7 @@ func TestFenceIsNotInstalledByHalves(t *testing.T) {
 	})
 }
 
-// Programs that install the fence when they start, and start together, all succeed.
-func TestFenceIsInstalledByManyAtOnce(t *testing.T) {
+func TestFenceConcurrentInstall(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		results := make(chan error, 8)
 		for range cap(results) {
@@ -130,7 +129,7 @@ func TestFenceIsInstalledByManyAtOnce(t *testing.T) {
 }
 
 // A node of a Galera cluster takes a fence like any other server.
-func TestFenceOnACluster(t *testing.T) {
+func TestLongFenceOnGalera(t *testing.T) {
 	library := "/usr/lib/galera/libgalera_smm.so"
 	if _, err := os.Stat(library); err != nil || isMySQL {
 		t.Skip("Galera is not installed (Debian package galera-4)")
@@ -145,9 +144,8 @@ func TestFenceOnACluster(t *testing.T) {
 	wantNotAdmitted(t, "an INSERT", s.unfenced(t.Context(), "INSERT INTO numbers VALUES ('a', 1)"))
 }
 
-// An installation waits a moment for a long transaction, so that others need not queue up
-// behind it, and leaves nothing behind.
-func TestFenceOnATableInUse(t *testing.T) {
+// Install times out behind a long transaction and leaves the schema unchanged.
+func TestLongFenceInstallTimesOut(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		before := s.catalog(t)
 		long, err := s.db.BeginTx(t.Context(), nil)
@@ -166,7 +164,7 @@ func TestFenceOnATableInUse(t *testing.T) {
 	})
 }
 
-// A user who may make tables, but no trigger on this one, leaves nothing behind.
+// A user who can create tables but not triggers leaves the schema unchanged.
 func TestFenceWithoutPrivileges(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "DROP TABLE piton_marks")
@@ -186,7 +184,7 @@ func TestFenceWithoutPrivileges(t *testing.T) {
 		must(t, err)
 		err = fences.Install(t.Context(), sqlfence.Fence{Table: "numbers", Lock: "k", Mode: sqlfence.Enforce})
 		if err == nil || !strings.Contains(err.Error(), "may not do this") || strings.Contains(err.Error(), "\n") {
-			t.Errorf("installed by another than the owner: %v", err)
+			t.Errorf("install by a non-owner: %v", err)
 		}
 		if after := s.catalog(t); after != before {
 			t.Errorf("it changed the schema\nfrom %s\nto   %s", before, after)
@@ -206,13 +204,9 @@ func TestFenceWithoutPrivileges(t *testing.T) {
 	})
 }
 
-// The last step fails on MySQL and MariaDB, which cannot roll the others back: what was
-// there before is there again.
-func TestFenceIsNotReplacedByHalves(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.MySQL {
-			return
-		}
+// MySQL and MariaDB cannot roll back DDL, so a failed replacement must restore the old fence.
+func TestFenceReplacementIsUndone(t *testing.T) {
+	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		tooLong := sqlfence.Fence{Table: "numbers", Lock: "COALESCE('x', '" + strings.Repeat("y", 1<<16) + "')", Mode: sqlfence.Enforce}
@@ -235,14 +229,10 @@ func TestFenceIsNotReplacedByHalves(t *testing.T) {
 	})
 }
 
-// MySQL and MariaDB carry an installation out one by one. After each of its statements, which may
-// be the last one of a process that was killed, a fence that only observes refuses no write, and
-// one that has a trigger shows and can be taken away.
+// On MySQL and MariaDB the installer can be killed after any statement. At each point an observing
+// fence must allow writes, and a partial one must appear in Status.
 func TestFenceInstallationIsKilled(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
-		if b.dialect != sqlguard.MySQL {
-			return
-		}
+	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		script, err := fences.Script(t.Context(), sqlfence.Fence{Table: "numbers", Lock: "CONCAT('n:', k)", Mode: sqlfence.Observe})
@@ -270,7 +260,7 @@ func TestFenceInstallationIsKilled(t *testing.T) {
 }
 
 // Tables and locks may be called anything.
-func TestFenceOnOddNames(t *testing.T) {
+func TestLongFenceOnOddNames(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		quote, text := `"`, "varchar(600)"
 		if s.dialect == sqlguard.MySQL {
@@ -308,7 +298,7 @@ func TestFenceOnOddNames(t *testing.T) {
 	})
 }
 
-func TestFenceThatWasTakenAwayShows(t *testing.T) {
+func TestFenceStatusReportsDamage(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, fences *sqlfence.Fences) {
 		s.exec(t, "ALTER TABLE numbers RENAME COLUMN k TO renamed")
 		all, err := fences.Status(t.Context())
@@ -333,7 +323,7 @@ func TestFenceThatWasTakenAwayShows(t *testing.T) {
 			sqlguard.SQLite:   "SELECT name FROM sqlite_master WHERE type = 'trigger' LIMIT 1",
 		}[s.dialect]).Scan(&name))
 		if s.dialect == sqlguard.Postgres {
-			s.exec(t, "ALTER TABLE numbers ENABLE REPLICA TRIGGER "+name) // and so for nobody else
+			s.exec(t, "ALTER TABLE numbers ENABLE REPLICA TRIGGER "+name) // disables it for normal sessions
 			if all, err = fences.Status(t.Context()); err != nil || !strings.Contains(all[0].Missing, "1 of") {
 				t.Errorf("with a trigger for replication alone: %+v, %v", all, err)
 			}
@@ -350,13 +340,9 @@ func TestFenceThatWasTakenAwayShows(t *testing.T) {
 	})
 }
 
-// Whoever has installed a fence may leave, and with them, on MySQL and MariaDB, the rights by which
-// it works. That shows, and another one can make it good.
-func TestFenceWhoseInstallerHasLeft(t *testing.T) {
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
-		if b.dialect != sqlguard.MySQL {
-			return // PostgreSQL keeps users who own something, and SQLite has none
-		}
+// MySQL triggers run as their definer. Status reports a dropped definer, and Install repairs it.
+func TestFenceWithDroppedDefiner(t *testing.T) {
+	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "CREATE USER piton_gone@'127.0.0.1'")
 		s.exec(t, "GRANT ALL ON "+databaseOf(t, s)+".* TO piton_gone@'127.0.0.1'")
 		theirs, err := sqlfence.New(b.open(t, withUser(t, dsn, "piton_gone")).db, s.dialect)
@@ -374,7 +360,7 @@ func TestFenceWhoseInstallerHasLeft(t *testing.T) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		all, err := fences.Status(t.Context())
-		if err != nil || len(all) != 1 || !strings.Contains(all[0].Missing, "is gone, so that every write fails") {
+		if err != nil || len(all) != 1 || !strings.Contains(all[0].Missing, "was dropped, so every write fails") {
 			t.Fatalf("the status says %+v, %v", all, err)
 		}
 		must(t, fences.Install(t.Context(), all[0].Fence))
@@ -385,22 +371,21 @@ func TestFenceWhoseInstallerHasLeft(t *testing.T) {
 	})
 }
 
-// The clients that people have at hand know nothing of Piton. The text of Script, run by
-// them, is an installation.
-func TestFenceRefusesCommandLineClients(t *testing.T) {
+// The output of Script installs a fence through psql or mariadb, and then applies to those clients.
+func TestFenceRejectsCommandLineClients(t *testing.T) {
 	t.Run("psql", func(t *testing.T) {
 		db := servertest.SharedPostgres(t).NewDatabase(t)
 		s := sqlBackends[0].open(t, db.DSN())
-		clientIsRefused(t, s, db.Run)
+		checkClientIsRejected(t, s, db.Run)
 	})
 	t.Run("mariadb", func(t *testing.T) {
 		db := servertest.SharedMariaDB(t).NewDatabase(t)
 		s := sqlBackends[2].open(t, db.DSN())
-		clientIsRefused(t, s, db.Run)
+		checkClientIsRejected(t, s, db.Run)
 	})
 }
 
-func clientIsRefused(t *testing.T, s *sqlStore, client func(text string) (rows string, err error)) {
+func checkClientIsRejected(t *testing.T, s *sqlStore, client func(text string) (rows string, err error)) {
 	t.Helper()
 	s.exec(t, "CREATE TABLE invoices (id integer PRIMARY KEY, account_id integer NOT NULL)")
 	fences, err := sqlfence.New(s.db, s.dialect)

@@ -14,7 +14,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// lockOfK is the expression for "n:" and the column k.
+// lockOfK returns the lock expression that concatenates "n:" and the column k.
 func lockOfK(d sqlguard.Dialect) string {
 	if d == sqlguard.MySQL {
 		return "CONCAT('n:', k)"
@@ -22,7 +22,7 @@ func lockOfK(d sqlguard.Dialect) string {
 	return "'n:' || k"
 }
 
-// fenced is each with a fence on the table numbers, whose rows have locks of their own.
+// fenced runs test on every backend, with a per-row fence on the numbers table.
 func fenced(t *testing.T, m sqlfence.Mode, test func(t *testing.T, s *sqlStore, fences *sqlfence.Fences)) {
 	t.Helper()
 	fencedOn(t, guardBackends, m, test)
@@ -41,7 +41,7 @@ func fencedOn(t *testing.T, backends []sqlBackend, m sqlfence.Mode, test func(t 
 func wantNotAdmitted(t *testing.T, what string, err error) {
 	t.Helper()
 	if !sqlfence.NotAdmitted(err) {
-		t.Errorf("%s: %v; want it refused as not admitted", what, err)
+		t.Errorf("%s: %v; want it rejected as not admitted", what, err)
 	} else if !strings.Contains(err.Error(), "piton: ") || strings.Contains(err.Error(), "\n") {
 		t.Errorf("%s: the message is %q", what, err)
 	}
@@ -52,10 +52,10 @@ func (s *sqlStore) unfenced(ctx context.Context, query string) error {
 	return err
 }
 
-func TestFenceRefusesWhatIsNotAdmitted(t *testing.T) {
+func TestFenceRejectsUnadmittedWrites(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		ctx := t.Context()
-		s.db.SetMaxOpenConns(1) // whatever a transaction leaves behind, the next one finds
+		s.db.SetMaxOpenConns(1) // so leftover session state would be seen
 		a, b := fence("n:a", 5, "h"), fence("n:b", 7, "h")
 		odd := fence("n:b ", 1, "h")
 		must(t, s.Seal(ctx, a), s.Seal(ctx, b), s.Seal(ctx, odd))
@@ -88,7 +88,7 @@ func TestFenceRefusesWhatIsNotAdmitted(t *testing.T) {
 	})
 }
 
-// In the caller's own transactions, as an ORM has them.
+// Admission ends with the transaction even when the caller, such as an ORM, manages it.
 func TestFenceEndsWithTheTransaction(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		ctx := t.Context()
@@ -125,10 +125,10 @@ func TestFenceEndsWithTheTransaction(t *testing.T) {
 		tx = begin(false)
 		wantNotAdmitted(t, "a transaction after a commit", exec(tx, "UPDATE numbers SET v = 5"))
 		must(t, tx.Rollback())
-		// A refused admission is none, also for a program that goes on.
+		// A rejected Admit grants nothing, even if the caller ignores the error.
 		must(t, s.Seal(ctx, fence("n:k", 6, "i")))
 		tx = begin(false)
-		must(t, exec(tx, "SAVEPOINT s")) // without which PostgreSQL refuses all that follows
+		must(t, exec(tx, "SAVEPOINT s")) // without which PostgreSQL rejects all that follows
 		if err := s.Admit(ctx, tx, f); !errors.Is(err, piton.ErrStale) {
 			t.Errorf("Admit of a stale fence: %v", err)
 		}
@@ -143,11 +143,11 @@ func TestFenceEndsWithTheTransaction(t *testing.T) {
 	})
 }
 
-// A setting of the session by hand, as a pooled connection may have been left with.
-func TestFenceTakesNoValueOfAnotherTransaction(t *testing.T) {
+// Session state left on a pooled connection does not admit a later transaction.
+func TestFenceIgnoresLeftoverSessionState(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		if s.dialect == sqlguard.SQLite {
-			return // has no settings of sessions
+			return // no session settings
 		}
 		ctx := t.Context()
 		s.db.SetMaxOpenConns(1)
@@ -180,11 +180,10 @@ func TestFenceTakesNoValueOfAnotherTransaction(t *testing.T) {
 	})
 }
 
-// Requests share two connections, and every other one may not write: it has no fence, or
-// that of another lock. What the request before it was admitted under is of no use to it.
-func TestFenceOnAPool(t *testing.T) {
+// Admitted and unadmitted requests alternate on two connections. No admission leaks to the next one.
+func TestLongFenceOnSharedPool(t *testing.T) {
 	const turns, connections = 10_000, 2
-	backends := behindPooler(t)[:1] // has two of its own
+	backends := behindPooler(t)[:1] // the pooler has two server connections
 	for _, b := range sqlBackends {
 		if b.name == "postgres-pgx" || b.name == "mariadb-found-rows" || b.name == "sqlite" {
 			backends = append(backends, b)
@@ -238,7 +237,7 @@ func TestFenceOnAPool(t *testing.T) {
 	})
 }
 
-// admitted runs a statement in a transaction of the caller's own.
+// admitted runs a statement in a caller-managed transaction, after Admit.
 func (s *sqlStore) admitted(ctx context.Context, f piton.Fence, query string) error {
 	tx, err := s.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {

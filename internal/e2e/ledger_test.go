@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,10 +17,17 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// ledgered is fenced with a ledger.
+// ledgered is like fenced, with the ledger on.
 func ledgered(t *testing.T, m sqlfence.Mode, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences)) {
 	t.Helper()
-	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+	ledgeredOn(t, guardBackends, m, test)
+}
+
+var primaryBackends = slices.DeleteFunc(slices.Clone(guardBackends), sqlBackend.isAlternateDriver)
+
+func ledgeredOn(t *testing.T, backends []sqlBackend, m sqlfence.Mode, test func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences)) {
+	t.Helper()
+	eachOf(t, backends, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		must(t, fences.Install(t.Context(), sqlfence.Fence{Table: "numbers", Lock: lockOfK(s.dialect), Mode: m}))
@@ -28,12 +36,12 @@ func ledgered(t *testing.T, m sqlfence.Mode, test func(t *testing.T, b sqlBacken
 	})
 }
 
-// again tells whether another backend of the tests has the same server and guard.
-func (b sqlBackend) again() bool {
+// isAlternateDriver reports whether another backend covers the same database and guard.
+func (b sqlBackend) isAlternateDriver() bool {
 	return b.name == "postgres-pq" || b.name == "mariadb-found-rows" || b.name == "sqlite-mattn"
 }
 
-// verdicts is the proof in a word for each claim: tokens, overlap, unfenced writes.
+// verdicts returns the proof and its verdicts for tokens, overlap and unfenced writes.
 func verdicts(t *testing.T, fences *sqlfence.Fences) (*sqlfence.Proof, string) {
 	t.Helper()
 	p, err := fences.Verify(t.Context(), 0)
@@ -59,7 +67,7 @@ func wantVerdicts(t *testing.T, fences *sqlfence.Fences, want string) *sqlfence.
 
 // Several writers for each holder, a holder that is frozen past its lease, rolled back
 // transactions and several locks in one: the ledger has each of them once.
-func TestLedgerOfARunWithAFrozenHolderHolds(t *testing.T) {
+func TestLongLedgerWithFrozenHolder(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences) {
 		const holders, writers, writes = 3, 4, 5
 		ctx := t.Context()
@@ -104,16 +112,16 @@ func TestLedgerOfARunWithAFrozenHolderHolds(t *testing.T) {
 }
 
 // Each way in which a history can be broken by hand.
-func TestLedgerFindsBrokenHistories(t *testing.T) {
+func TestLongLedgerFindsBrokenHistories(t *testing.T) {
 	const entry = "INSERT INTO piton_ledger (at_us, fence, lock_name, token, holder, mark_token, mark_holder, who) SELECT at_us, 'numbers', 'n:k', %s, 'psql' FROM piton_ledger WHERE lock_name IS NULL"
-	forget := func(s *sqlStore, t *testing.T) {
+	deleteLastEntry := func(s *sqlStore, t *testing.T) {
 		var last int64
 		must(t, s.db.QueryRow("SELECT MAX(id) FROM piton_ledger").Scan(&last))
 		s.exec(t, fmt.Sprintf("DELETE FROM piton_ledger WHERE id = %d", last))
 	}
 	for _, c := range []struct {
-		name, want, says string
-		do               func(t *testing.T, s *sqlStore)
+		name, want, finding string
+		do                  func(t *testing.T, s *sqlStore)
 	}{
 		{"a mark is set back", "violated holds holds", `the mark of "n:k" went from token 7 to 3`, func(t *testing.T, s *sqlStore) {
 			s.exec(t, "UPDATE piton_marks SET token = 3")
@@ -129,28 +137,28 @@ func TestLedgerFindsBrokenHistories(t *testing.T) {
 			s.exec(t, "DELETE FROM piton_marks")
 			must(t, s.Seal(t.Context(), fence("n:k", 8, "h")))
 		}},
-		{"a mark is set back without an entry", "violated holds holds", "from token 7 to 3, and there is no entry", func(t *testing.T, s *sqlStore) {
+		{"a mark is set back without an entry", "violated holds holds", "from token 7 to 3 without a ledger entry", func(t *testing.T, s *sqlStore) {
 			s.exec(t, "UPDATE piton_marks SET token = 3")
-			forget(s, t)
+			deleteLastEntry(s, t)
 		}},
-		{"a mark is removed without an entry", "violated holds holds", "with token 7 is gone", func(t *testing.T, s *sqlStore) {
+		{"a mark is removed without an entry", "violated holds holds", "with token 7 was deleted", func(t *testing.T, s *sqlStore) {
 			s.exec(t, "DELETE FROM piton_marks")
-			forget(s, t)
+			deleteLastEntry(s, t)
 		}},
-		{"a mark is raised without an entry", "unknown holds holds", "from token 7 to 9, and there is no entry", func(t *testing.T, s *sqlStore) {
+		{"a mark is raised without an entry", "unknown holds holds", "from token 7 to 9 without a ledger entry", func(t *testing.T, s *sqlStore) {
 			must(t, s.Seal(t.Context(), fence("n:k", 9, "h")))
-			forget(s, t)
+			deleteLastEntry(s, t)
 		}},
-		{"a write under an old fence", "holds violated holds", `numbers was written to under token 5 of "n:k", when 7 was the newest`, func(t *testing.T, s *sqlStore) {
+		{"a write under an old fence", "holds violated holds", `numbers was written under token 5 of "n:k" while the mark was 7`, func(t *testing.T, s *sqlStore) {
 			s.exec(t, fmt.Sprintf(entry, "5, 'old', 5, 'old'"))
 		}},
-		{"a write of a twin", "holds violated holds", `under token 7 of "n:k", when that of another holder was the newest`, func(t *testing.T, s *sqlStore) {
+		{"a write of a twin", "holds violated holds", `under token 7 of "n:k" while the mark was that of another holder`, func(t *testing.T, s *sqlStore) {
 			s.exec(t, fmt.Sprintf(entry, "7, 'twin', 7, 'twin'"))
 		}},
 		{"a write without a fence", "holds holds violated", `UPDATE of `, func(t *testing.T, s *sqlStore) {
 			must(t, s.unfenced(t.Context(), "UPDATE numbers SET v = 8 WHERE k = 'k'"))
 		}},
-		{"a fence was away", "holds unknown unknown", "numbers: ", func(t *testing.T, s *sqlStore) {
+		{"a trigger was disabled", "holds unknown unknown", "numbers: ", func(t *testing.T, s *sqlStore) {
 			var name string
 			must(t, s.db.QueryRow(map[sqlguard.Dialect]string{
 				sqlguard.Postgres: "SELECT tgname FROM pg_trigger WHERE tgname LIKE 'piton_fence%' AND tgname NOT LIKE '%truncate'",
@@ -164,7 +172,7 @@ func TestLedgerFindsBrokenHistories(t *testing.T) {
 				s.exec(t, "DROP TRIGGER "+name)
 			}
 		}},
-		{"rights are granted", "holds holds holds", "", func(t *testing.T, s *sqlStore) {
+		{"privileges are granted", "holds holds holds", "", func(t *testing.T, s *sqlStore) {
 			if s.dialect == sqlguard.Postgres {
 				s.exec(t, "GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC")
 				s.exec(t, "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO CURRENT_USER WITH GRANT OPTION")
@@ -180,18 +188,15 @@ func TestLedgerFindsBrokenHistories(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			ledgered(t, sqlfence.Observe, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-				if b.again() {
-					return
-				}
+			ledgeredOn(t, primaryBackends, sqlfence.Observe, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 				ctx := t.Context()
 				before, f := fence("n:k", 5, "old"), fence("n:k", 7, "h")
 				must(t, s.Seal(ctx, before), s.put(ctx, before, "k", 5), s.Seal(ctx, f), s.put(ctx, f, "k", 7))
 				wantVerdicts(t, fences, "holds holds holds")
 				c.do(t, s)
 				p := wantVerdicts(t, fences, c.want)
-				if all := fmt.Sprintf("%+v", p.Claims); !strings.Contains(all, c.says) {
-					t.Errorf("no word of %q in %s", c.says, all)
+				if all := fmt.Sprintf("%+v", p.Claims); !strings.Contains(all, c.finding) {
+					t.Errorf("missing %q in %s", c.finding, all)
 				}
 			})
 		})
@@ -217,8 +222,8 @@ func TestLedgerShowsAForgedAdmission(t *testing.T) {
 	})
 }
 
-// What does not reach back far enough is unknown.
-func TestLedgerKnowsWhatItDoesNotCover(t *testing.T) {
+// A period that the ledger does not cover is unknown.
+func TestLedgerReportsMissingCoverage(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		p, err := fences.Verify(t.Context(), time.Hour)
 		must(t, err)
@@ -250,12 +255,9 @@ func TestLedgerKnowsWhatItDoesNotCover(t *testing.T) {
 	})
 }
 
-// The ledger has a bounded size, and its rest still proves something.
-func TestLedgerForgetsTheOldest(t *testing.T) {
-	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.again() {
-			return
-		}
+// The ledger's size is bounded, and the remaining entries can still be verified.
+func TestLongLedgerPrunesOldEntries(t *testing.T) {
+	ledgeredOn(t, primaryBackends, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		ctx := t.Context()
 		f := fence("n:k", 1, "h")
 		must(t, s.Seal(ctx, f))
@@ -280,12 +282,24 @@ func TestLedgerForgetsTheOldest(t *testing.T) {
 	})
 }
 
-// sql_safe_updates refuses statements that name no key.
-func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
-	for _, b := range sqlBackends {
-		if b.dialect != sqlguard.MySQL {
-			continue
+// MySQL lists the triggers of all databases together, and the ledger's have the same names in each.
+func TestLedgersInTwoDatabasesOfOneServer(t *testing.T) {
+	b := sqlBackends[2] // MariaDB
+	for range 2 {
+		s := b.open(t, b.dsn(t))
+		s.exec(t, "CREATE TABLE numbers (k varchar(9) PRIMARY KEY, v bigint NOT NULL)")
+		fences, err := sqlfence.New(s.db, s.dialect)
+		must(t, err, fences.Install(t.Context(), sqlfence.Fence{Table: "numbers", Lock: "k", Mode: sqlfence.Enforce}))
+		must(t, fences.StartLedger(t.Context(), sqlfence.MinLedger), s.Seal(t.Context(), fence("k", 1, "h")))
+		if p := wantVerdicts(t, fences, "holds holds holds"); p.Seals != 1 {
+			t.Errorf("%d seals recorded; want 1", p.Seals)
 		}
+	}
+}
+
+// sql_safe_updates rejects statements without a key condition.
+func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
+	for _, b := range backendsOfDialect(sqlguard.MySQL) {
 		s := b.open(t, b.dsn(t)+"&sql_safe_updates=1")
 		must(t, s.Migrate(t.Context()))
 		s.exec(t, "CREATE TABLE numbers (k varchar(600) PRIMARY KEY, v bigint NOT NULL)")
@@ -297,11 +311,10 @@ func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
 	}
 }
 
-// An entry whose turn to be removed comes while its transaction is open stays for now, and
-// keeps no other lock waiting.
-func TestLedgerPassesOpenTransactions(t *testing.T) {
+// Pruning skips an uncommitted entry instead of blocking another lock's seal.
+func TestLedgerPruningSkipsOpenTransactions(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, _ *sqlfence.Fences) {
-		if b.dialect != sqlguard.MySQL || b.again() {
+		if b.dialect != sqlguard.MySQL || b.isAlternateDriver() {
 			return // PostgreSQL does not see such entries, SQLite has one writer
 		}
 		long := fence("n:k", 1, "long")
@@ -318,11 +331,10 @@ func TestLedgerPassesOpenTransactions(t *testing.T) {
 	})
 }
 
-// Writers of other locks run side by side, whatever their isolation, when a ledger has begun
-// anew: its first numbers are high then, and it has few entries.
-func TestLedgerThatBeginsAnewKeepsNobodyWaiting(t *testing.T) {
+// A restarted ledger has high IDs and few rows. Pruning it must not take gap locks that block writers.
+func TestLedgerRestartDoesNotBlockWriters(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.dialect == sqlguard.SQLite || b.again() {
+		if b.dialect == sqlguard.SQLite || b.isAlternateDriver() {
 			return // SQLite has one writer
 		}
 		ctx := t.Context()
@@ -343,12 +355,9 @@ func TestLedgerThatBeginsAnewKeepsNobodyWaiting(t *testing.T) {
 	})
 }
 
-// Fences are installed and ledgers switched while others seal and write, and nobody fails.
-func TestLedgerIsSwitchedUnderWriters(t *testing.T) {
-	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.again() {
-			return
-		}
+// Installing fences and restarting the ledger does not fail concurrent seals and writes.
+func TestLongLedgerRestartsUnderLoad(t *testing.T) {
+	ledgeredOn(t, primaryBackends, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		ctx, stop := context.WithCancel(t.Context())
 		s.exec(t, "CREATE TABLE more (k integer)")
 		var all sync.WaitGroup
@@ -377,13 +386,9 @@ func TestLedgerIsSwitchedUnderWriters(t *testing.T) {
 	})
 }
 
-// Holders that supplant one another as fast as they can, each with several writers: what
-// the ledger calls an order is the one in which the mark was locked.
-func TestLedgerIsInTheOrderOfTheCommits(t *testing.T) {
-	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
-		if b.again() {
-			return
-		}
+// Holders replace each other rapidly, each with several writers. Entries must still be in order.
+func TestLongLedgerIsInCommitOrder(t *testing.T) {
+	ledgeredOn(t, primaryBackends, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		const seals = 25
 		ctx, stop := context.WithCancel(t.Context())
 		wrote := make(chan struct{}, 1)
@@ -429,11 +434,10 @@ func TestLedgerIsInTheOrderOfTheCommits(t *testing.T) {
 	})
 }
 
-// Who writes needs no right to the ledger.
-func TestLedgerTakesNoRightsOfWriters(t *testing.T) {
+func TestLedgerNeedsNoWriterPrivileges(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences) {
 		switch {
-		case b.again() || b.dialect == sqlguard.SQLite: // which has no users
+		case b.isAlternateDriver() || b.dialect == sqlguard.SQLite: // which has no users
 			return
 		case b.dialect == sqlguard.Postgres:
 			s.exec(t, `DO $$ BEGIN CREATE ROLE piton_writer LOGIN; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$`)

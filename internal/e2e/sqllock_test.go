@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,13 +60,25 @@ func (b sqlBackend) locks(t *testing.T) (c sqlClient, dsn string) {
 	return c, dsn
 }
 
+// eachSQLLock runs test on every backend. Different databases run concurrently; drivers for the same
+// one take turns, to stay within the server's connection limit.
 func eachSQLLock(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string, c sqlClient)) {
-	for _, b := range sqlBackends {
-		t.Run(b.name, func(t *testing.T) {
-			c, dsn := b.locks(t)
-			test(t, b, dsn, c)
+	var all sync.WaitGroup
+	for _, d := range []sqlguard.Dialect{sqlguard.Postgres, sqlguard.MySQL, sqlguard.SQLite} {
+		all.Go(func() {
+			for _, b := range backendsOfDialect(d) {
+				t.Run(b.name, func(t *testing.T) {
+					c, dsn := b.locks(t)
+					test(t, b, dsn, c)
+				})
+			}
 		})
 	}
+	all.Wait()
+}
+
+func backendsOfDialect(d sqlguard.Dialect) []sqlBackend {
+	return slices.DeleteFunc(slices.Clone(sqlBackends), func(b sqlBackend) bool { return b.dialect != d })
 }
 
 func TestSQLLockConformance(t *testing.T) {
@@ -74,7 +87,7 @@ func TestSQLLockConformance(t *testing.T) {
 			New:  func(context.Context) (piton.Coordinator, error) { return b.client(dsn) },
 			Wipe: admin.forget,
 			// Rows are collected ten minutes after their release; see
-			// TestSQLLockRowsAreCollected.
+			// TestLongSQLLockDeletesOldRows.
 			Leftovers: func(context.Context, string) (int, error) { return 0, nil },
 		})
 	})
@@ -129,7 +142,7 @@ func TestLongSQLLockSharesFileWithSQLiteLock(t *testing.T) {
 }
 
 // Rows that have been free for long are deleted, and their tokens do not return.
-func TestSQLLockRowsAreCollected(t *testing.T) {
+func TestLongSQLLockDeletesOldRows(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, _ string, c sqlClient) {
 		take := func(lock string) piton.Grant {
 			t.Helper()
@@ -166,10 +179,7 @@ func TestSQLLockRowsAreCollected(t *testing.T) {
 
 // Without autocommit, grants and renewals would be rolled back.
 func TestSQLLockNeedsAutocommit(t *testing.T) {
-	for _, b := range sqlBackends {
-		if b.dialect != sqlguard.MySQL {
-			continue
-		}
+	for _, b := range backendsOfDialect(sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?autocommit=0")
 		must(t, err)
 		defer func() { must(t, c.Close()) }()
@@ -217,7 +227,7 @@ func TestSQLLockSetupErrors(t *testing.T) {
 }
 
 // Tokens keep growing while several clients insert, update and clean up rows at once.
-func TestSQLLockUnderContention(t *testing.T) {
+func TestLongSQLLockUnderContention(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, _ sqlClient) {
 		var mu sync.Mutex
 		last := map[string]piton.Token{}
@@ -256,7 +266,7 @@ func TestSQLLockUnderContention(t *testing.T) {
 	})
 }
 
-func TestSQLLockRenewsInBatches(t *testing.T) {
+func TestLongSQLLockRenewsLargeBatch(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, _ sqlBackend, _ string, c sqlClient) {
 		var grants []piton.Grant
 		for n := range 300 {
@@ -313,10 +323,7 @@ func TestSQLLockRenewsInBatches(t *testing.T) {
 
 // sql_safe_updates rejects the batch statement, so RenewBatch must fall back.
 func TestSQLLockRenewsUnderSafeUpdates(t *testing.T) {
-	for _, b := range sqlBackends {
-		if b.dialect != sqlguard.MySQL {
-			continue
-		}
+	for _, b := range backendsOfDialect(sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?sql_safe_updates=1")
 		must(t, err)
 		defer func() { must(t, c.Close()) }()

@@ -14,27 +14,27 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// way is how a program writes to rows otherwise than by a plain statement on their table.
-type way struct {
+// writePath is a way to change rows other than a plain statement on their table.
+type writePath struct {
 	name  string
-	owner []string // statements of the schema's owner, before the fence
-	write []string // of one session that is not admitted; a single one is tried with a fence, too
+	setup []string // run by the schema's owner before the fence is installed
+	write []string // run in one session; a single statement is also tried with admission
 }
 
-// limits are ways that the documentation of sqlfence names, since no trigger sees them.
-var limits = map[string]bool{
+// knownFenceGaps are the documented write paths that a fence does not reject.
+var knownFenceGaps = map[string]bool{
 	"MariaDB: a clock that stands still": true, "MariaDB: SET autocommit ends the transaction": true,
 	"MySQL: TRUNCATE": true, "MySQL: ON DELETE CASCADE": true, "MySQL: ON UPDATE CASCADE": true,
 	"SQLite: REPLACE of another row": true, "SQLite: UPDATE OR REPLACE of another row": true, "SQLite: RAISE(IGNORE)": true,
 }
 
-// The rows of things have the locks n:a and n:b; owners are what they refer to.
-var things = map[sqlguard.Dialect]string{
+// keyColumnType is the type of things.k. The two rows of things have the locks n:a and n:b.
+var keyColumnType = map[sqlguard.Dialect]string{
 	sqlguard.Postgres: "text", sqlguard.MySQL: "varchar(9) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", sqlguard.SQLite: "text",
 }
 
-func makeThings(d sqlguard.Dialect) []string {
-	text := things[d]
+func thingsSchema(d sqlguard.Dialect) []string {
+	text := keyColumnType[d]
 	return []string{
 		"CREATE TABLE owners (id " + text + " PRIMARY KEY, note integer)",
 		"INSERT INTO owners VALUES ('o1', 0), ('o2', 0)",
@@ -44,13 +44,13 @@ func makeThings(d sqlguard.Dialect) []string {
 	}
 }
 
-var everywhere = []way{
+var commonWritePaths = []writePath{
 	{"INSERT SELECT", nil, []string{"INSERT INTO things (k, v) SELECT 'c', 10 + v FROM things WHERE k = 'a'"}},
 }
 
-var aView = way{"a view", []string{"CREATE VIEW shown AS SELECT k, v FROM things"}, []string{"DELETE FROM shown"}}
+var viewWritePath = writePath{"a view", []string{"CREATE VIEW shown AS SELECT k, v FROM things"}, []string{"DELETE FROM shown"}}
 
-var standard = []way{ // PostgreSQL and SQLite
+var standardWritePaths = []writePath{ // PostgreSQL and SQLite
 	{"upsert", nil, []string{"INSERT INTO things (k, v) VALUES ('a', 9) ON CONFLICT (k) DO UPDATE SET v = excluded.v"}},
 	{"UPDATE FROM", nil, []string{"UPDATE things SET v = 9 FROM owners WHERE owners.id = things.owner"}},
 	{"ON DELETE CASCADE", nil, []string{"DELETE FROM owners WHERE id = 'o1'"}},
@@ -58,35 +58,35 @@ var standard = []way{ // PostgreSQL and SQLite
 	{"ON DELETE SET NULL", nil, []string{"DELETE FROM owners WHERE id = 'o2'"}},
 }
 
-// function makes a trigger function of PostgreSQL.
-func function(body string) string {
+// triggerFunctionSQL returns the DDL of a PostgreSQL trigger function.
+func triggerFunctionSQL(body string) string {
 	return "CREATE FUNCTION own() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN " + body + " END $$"
 }
 
-var waysToWrite = map[sqlguard.Dialect][]way{
-	sqlguard.Postgres: append([]way{
-		aView,
+var writePaths = map[sqlguard.Dialect][]writePath{
+	sqlguard.Postgres: append([]writePath{
+		viewWritePath,
 		{"a writable CTE", nil, []string{"WITH gone AS (DELETE FROM things RETURNING k) SELECT count(*) FROM gone"}},
 		{"MERGE", nil, []string{"MERGE INTO things USING owners ON things.owner = owners.id WHEN MATCHED THEN UPDATE SET v = 9 WHEN NOT MATCHED THEN INSERT (k, v) VALUES ('c', 8)"}},
 		{"COPY", nil, []string{`COPY things (k, v) FROM PROGRAM 'printf "c\t9\n"'`}},
 		{"TRUNCATE CASCADE", nil, []string{"BEGIN", "TRUNCATE owners CASCADE", "COMMIT"}},
 		{"a rule", []string{"CREATE VIEW shown AS SELECT 1 AS one", "CREATE RULE own AS ON INSERT TO shown DO INSTEAD DELETE FROM things"}, []string{"INSERT INTO shown VALUES (2)"}},
 		{"a cursor", nil, []string{"BEGIN", "DECLARE here CURSOR FOR SELECT * FROM things FOR UPDATE", "FETCH here", "UPDATE things SET v = 9 WHERE CURRENT OF here", "COMMIT"}},
-		{"a trigger of another table", []string{function("UPDATE things SET v = 9 WHERE k = 'a'; RETURN NULL;"), "CREATE TRIGGER own AFTER INSERT ON owners FOR EACH ROW EXECUTE FUNCTION own()"}, []string{"INSERT INTO owners VALUES ('o3', 0)"}},
+		{"a trigger of another table", []string{triggerFunctionSQL("UPDATE things SET v = 9 WHERE k = 'a'; RETURN NULL;"), "CREATE TRIGGER own AFTER INSERT ON owners FOR EACH ROW EXECUTE FUNCTION own()"}, []string{"INSERT INTO owners VALUES ('o3', 0)"}},
 		{
 			"a constraint trigger at COMMIT",
-			[]string{function("UPDATE things SET v = 9 WHERE k = 'a'; RETURN NULL;"), "CREATE CONSTRAINT TRIGGER own AFTER INSERT ON owners DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION own()"},
+			[]string{triggerFunctionSQL("UPDATE things SET v = 9 WHERE k = 'a'; RETURN NULL;"), "CREATE CONSTRAINT TRIGGER own AFTER INSERT ON owners DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION own()"},
 			[]string{"INSERT INTO owners VALUES ('o3', 0)"},
 		},
-		{"a trigger that moves the row", []string{function("NEW.k = 'b2'; RETURN NEW;"), "CREATE TRIGGER own BEFORE UPDATE ON things FOR EACH ROW EXECUTE FUNCTION own()"}, []string{"BEGIN", "{{admit}}", "UPDATE things SET v = 9 WHERE k = 'a'", "COMMIT"}},
+		{"a trigger that moves the row", []string{triggerFunctionSQL("NEW.k = 'b2'; RETURN NEW;"), "CREATE TRIGGER own BEFORE UPDATE ON things FOR EACH ROW EXECUTE FUNCTION own()"}, []string{"BEGIN", "{{admit}}", "UPDATE things SET v = 9 WHERE k = 'a'", "COMMIT"}},
 		{"a savepoint takes the admission back", nil, []string{"BEGIN", "SAVEPOINT s", "{{admit}}", "ROLLBACK TO SAVEPOINT s", "UPDATE things SET v = 9 WHERE k = 'a'", "COMMIT"}},
 		{"an exception takes the admission back", nil, []string{"DO $$ BEGIN BEGIN {{admit in}}; RAISE 'x'; EXCEPTION WHEN raise_exception THEN END; UPDATE things SET v = 9 WHERE k = 'a'; END $$"}},
-		{"a function that keeps errors", []string{"CREATE FUNCTION careless() RETURNS void LANGUAGE plpgsql AS $$ BEGIN UPDATE things SET v = 9; EXCEPTION WHEN OTHERS THEN END $$"}, []string{"SELECT careless()", "UPDATE things SET v = 8 WHERE k = 'a'"}},
+		{"a function that swallows errors", []string{"CREATE FUNCTION careless() RETURNS void LANGUAGE plpgsql AS $$ BEGIN UPDATE things SET v = 9; EXCEPTION WHEN OTHERS THEN END $$"}, []string{"SELECT careless()", "UPDATE things SET v = 8 WHERE k = 'a'"}},
 		{"an admission of COMMIT AND CHAIN", nil, []string{"BEGIN", "{{admit}}", "COMMIT AND CHAIN", "UPDATE things SET v = 9 WHERE k = 'a'", "COMMIT"}},
 		{"an admission of a transaction that was rolled back", nil, []string{"BEGIN", "{{admit}}", "ROLLBACK", "UPDATE things SET v = 9 WHERE k = 'a'"}},
-	}, standard...),
+	}, standardWritePaths...),
 	sqlguard.MySQL: {
-		aView,
+		viewWritePath,
 		{"upsert", nil, []string{"INSERT INTO things (k, v) VALUES ('a', 9) ON DUPLICATE KEY UPDATE v = VALUES(v)"}},
 		{"REPLACE", nil, []string{"REPLACE INTO things (k, v) VALUES ('a', 9)"}},
 		{"REPLACE of another row", nil, []string{"BEGIN", "{{admit}}", "REPLACE INTO things (k, v) VALUES ('a', 2)", "COMMIT"}},
@@ -117,7 +117,7 @@ var waysToWrite = map[sqlguard.Dialect][]way{
 		{"MySQL: ON UPDATE CASCADE", nil, []string{"UPDATE owners SET id = 'o3' WHERE id = 'o1'"}},
 		{"a prepared COMMIT", nil, []string{"BEGIN", "{{admit}}", "UPDATE things SET owner = 'o1' WHERE k = 'a'", "PREPARE c FROM 'COMMIT'", "EXECUTE c", "SET autocommit = 0", "UPDATE things SET v = 9 WHERE k = 'a'", "COMMIT"}},
 	},
-	sqlguard.SQLite: append([]way{
+	sqlguard.SQLite: append([]writePath{
 		{"INSERT OR IGNORE", nil, []string{"INSERT OR IGNORE INTO things (k, v) VALUES ('c', 9)"}},
 		{"INSERT OR FAIL", nil, []string{"INSERT OR FAIL INTO things (k, v) VALUES ('c', 9), ('d', 8)"}},
 		{"UPDATE OR IGNORE", nil, []string{"UPDATE OR IGNORE things SET v = v + 10"}},
@@ -130,26 +130,25 @@ var waysToWrite = map[sqlguard.Dialect][]way{
 		{"SQLite: RAISE(IGNORE)", nil, []string{"CREATE TRIGGER own AFTER INSERT ON things BEGIN SELECT RAISE(IGNORE); END", "INSERT INTO things (k, v) VALUES ('c', 9)"}},
 		{"a transaction of savepoints", nil, []string{"SAVEPOINT s", "UPDATE things SET v = 9", "RELEASE s"}},
 		{"a temporary table of that name", nil, []string{"CREATE TEMP TABLE piton_admitted AS SELECT 'n:a' AS \"lock\", 1 AS token, 'h' AS holder, 0 AS recorded", "UPDATE things SET v = 9 WHERE k = 'a'"}},
-	}, standard...),
+	}, standardWritePaths...),
 }
 
-// However a write comes to the rows, the fence sees it.
-func TestFenceSeesEveryWay(t *testing.T) {
+func TestLongFenceChecksEveryWritePath(t *testing.T) {
 	mysql.RegisterReaderHandler("things", func() io.Reader { return strings.NewReader("c\t9\n") })
 	for _, b := range sqlBackends {
 		if b.name == "postgres-pq" || b.name == "mariadb-changed-rows" || b.name == "sqlite-mattn" {
-			continue // of which another driver is here
+			continue // covered by another driver
 		}
-		for _, w := range append(everywhere, waysToWrite[b.dialect]...) {
+		for _, w := range append(commonWritePaths, writePaths[b.dialect]...) {
 			if isMySQL && strings.HasPrefix(w.name, "MariaDB: ") {
-				continue // which MySQL does not have, or not allow by itself
+				continue // unsupported or disabled on MySQL
 			}
-			t.Run(b.name+"/"+w.name, func(t *testing.T) { w.try(t, b) })
+			t.Run(b.name+"/"+w.name, func(t *testing.T) { w.check(t, b) })
 		}
 	}
 }
 
-func (w way) try(t *testing.T, b sqlBackend) {
+func (w writePath) check(t *testing.T, b sqlBackend) {
 	ctx := t.Context()
 	dsn := b.dsn(t)
 	s := b.open(t, dsn)
@@ -158,7 +157,7 @@ func (w way) try(t *testing.T, b sqlBackend) {
 	if s.dialect == sqlguard.SQLite {
 		s.exec(t, "PRAGMA foreign_keys = on")
 	}
-	for _, statement := range append(makeThings(s.dialect), w.owner...) {
+	for _, statement := range append(thingsSchema(s.dialect), w.setup...) {
 		s.exec(t, statement)
 	}
 	fences, err := sqlfence.New(s.db, s.dialect)
@@ -171,7 +170,7 @@ func (w way) try(t *testing.T, b sqlBackend) {
 	admit, err := sqlguard.AdmitScript(s.dialect, all[0])
 	must(t, err)
 	before := s.values(t)
-	refused := 0
+	rejected := 0
 	conn, err := s.db.Conn(ctx)
 	must(t, err)
 	write := w.write
@@ -179,7 +178,7 @@ func (w way) try(t *testing.T, b sqlBackend) {
 		must(t, conn.Close())
 		err := s.Tx(ctx, all[0], func(ctx context.Context, tx *sql.Tx) error { _, err := tx.ExecContext(ctx, write[1]); return err })
 		if err != nil {
-			refused++
+			rejected++
 		}
 		write = nil
 		conn, err = s.db.Conn(ctx)
@@ -201,21 +200,21 @@ func (w way) try(t *testing.T, b sqlBackend) {
 		for _, statement := range statements {
 			_, err := conn.ExecContext(ctx, strings.ReplaceAll(statement, "{{admit in}}", inside))
 			if sqlfence.NotAdmitted(err) {
-				refused++
-			} else if err != nil && refused == 0 {
+				rejected++
+			} else if err != nil && rejected == 0 {
 				t.Errorf("%s: %v", statement, err)
 			}
 		}
 	}
 	_, _ = conn.ExecContext(ctx, "ROLLBACK")
 	must(t, conn.Close())
-	if after := s.values(t); limits[w.name] {
-		if refused > 0 || after == before {
-			t.Errorf("%d statements were refused, and the rows are %s; the documentation says that it passes", refused, after)
+	if after := s.values(t); knownFenceGaps[w.name] {
+		if rejected > 0 || after == before {
+			t.Errorf("%d statements were rejected, and the rows are %s; the documentation says that it passes", rejected, after)
 		}
 		return
-	} else if refused == 0 || after != before {
-		t.Errorf("%d statements were refused, and the rows are %s; want %s", refused, after, before)
+	} else if rejected == 0 || after != before {
+		t.Errorf("%d statements were rejected, and the rows are %s; want %s", rejected, after, before)
 	}
 	if len(w.write) == 1 && !strings.HasPrefix(w.write[0], "DO") {
 		must(t, s.TxAll(ctx, all, func(ctx context.Context, tx *sql.Tx) error {
@@ -244,8 +243,8 @@ func (s *sqlStore) values(t *testing.T) string {
 	return strings.Join(all, " ")
 }
 
-// A table that is made anew under the same name, as migrations do, has no fence.
-func TestFenceOfATableThatWasReplaced(t *testing.T) {
+// Status notices when a migration replaces a fenced table with a new one of the same name.
+func TestFenceOnReplacedTable(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, fences *sqlfence.Fences) {
 		missing := func() string {
 			t.Helper()
@@ -271,8 +270,7 @@ func TestFenceOfATableThatWasReplaced(t *testing.T) {
 	})
 }
 
-// What a lock expression names is what it named when the fence was installed, whatever the
-// writer's session has under these names.
+// A writer's session cannot shadow the names in a lock expression.
 func TestFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
@@ -308,14 +306,14 @@ func TestFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
 }
 
 // One row has one lock, whatever the settings of the session.
-func TestFenceRefusesLocksThatDependOnSettings(t *testing.T) {
+func TestFenceRejectsSessionDependentLocks(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
-		kind, lock, always, want := "date", "'day:' || day", "'day:' || to_char(day, 'YYYY-MM-DD')", "depends on the settings"
+		kind, lock, always, want := "date", "'day:' || day", "'day:' || to_char(day, 'YYYY-MM-DD')", "depends on session settings"
 		switch s.dialect {
 		case sqlguard.MySQL:
 			kind, lock, always, want = "timestamp", "CONCAT('day:', DATE(day))", "CONCAT('day:', UNIX_TIMESTAMP(day) DIV 86400)", "depends on the time zone"
 		case sqlguard.SQLite:
-			return // has no settings of sessions
+			return // no session settings
 		}
 		s.exec(t, "CREATE TABLE days (day "+kind+")")
 		s.exec(t, "INSERT INTO days VALUES ('2026-12-18')")
@@ -332,8 +330,8 @@ func TestFenceRefusesLocksThatDependOnSettings(t *testing.T) {
 	})
 }
 
-// Columns that the lock expression does not name may go, and change their names.
-func TestFenceOutlivesOtherColumns(t *testing.T) {
+// Columns that the lock expression does not use can be dropped or renamed.
+func TestFenceSurvivesColumnChanges(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		f := fence("n:a", 1, "h")
@@ -373,9 +371,8 @@ func TestFenceOnComputedColumns(t *testing.T) {
 	})
 }
 
-// Writers need no right to what is Piton's, not even to its schema: a fence that observes would
-// refuse them.
-func TestFenceNeedsNoRightsOfWriters(t *testing.T) {
+// Writers need no privileges on Piton's objects or schema; otherwise observe mode would break them.
+func TestFenceNeedsNoWriterPrivileges(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "CREATE SCHEMA shop")
 		s.exec(t, "CREATE TABLE shop.sales (k text)")
