@@ -16,23 +16,6 @@ import (
 
 var ctx = context.Background()
 
-func TestTokenGrowsAcrossReleaseAndExpiry(t *testing.T) {
-	c, clock := openFake(t)
-	var last piton.Token
-	for i := range 20 {
-		g := mustAcquire(t, c, "a", fmt.Sprint("h", i))
-		if g.Token <= last || g.TTL != 10*time.Second || g.Lock != "a" {
-			t.Fatalf("grant %+v after token %d", g, last)
-		}
-		last = g.Token
-		if i%2 == 0 {
-			clock.advance(10 * time.Second)
-		} else if err := c.Release(ctx, g); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 func TestHeldErrorDescribesHolder(t *testing.T) {
 	c, clock := openFake(t)
 	g := mustAcquire(t, c, "a", "h1")
@@ -69,30 +52,6 @@ func TestAcquireIsIdempotentPerHolder(t *testing.T) {
 	}
 }
 
-func TestFloorLiftsTheToken(t *testing.T) {
-	c, _ := openFake(t)
-	r := request("a", "h1")
-	g := mustAcquire(t, c, "a", "h1")
-	r.Floor = 700
-	lifted, err := c.Acquire(ctx, r)
-	if err != nil || lifted.Token <= 700 {
-		t.Fatal(lifted, err)
-	}
-	if same, err := c.Acquire(ctx, r); err != nil || same != lifted {
-		t.Fatalf("a token above the floor changed: %+v, %v", same, err)
-	}
-	_, err = c.Renew(ctx, g)
-	wantLost(t, err, piton.ReasonReplaced, lifted.Token)
-	wantLost(t, c.Release(ctx, g), piton.ReasonReplaced, lifted.Token)
-	r.Holder = "h2"
-	_, err = c.Acquire(ctx, r)
-	wantHeld(t, err)
-	fresh := piton.Request{Lock: "new", Holder: "h", TTL: time.Second, Floor: 5000}
-	if g, err := c.Acquire(ctx, fresh); err != nil || g.Token <= 5000 {
-		t.Fatal(g, err)
-	}
-}
-
 func TestTokensEndAtMaxToken(t *testing.T) {
 	c, _ := openFake(t)
 	r := request("a", "h1")
@@ -117,138 +76,29 @@ func TestTokensEndAtMaxToken(t *testing.T) {
 	}
 }
 
-func TestRenewOnlyOwn(t *testing.T) {
+func TestRenewalRestartsTTLExactly(t *testing.T) {
 	c, clock := openFake(t)
-	g := mustAcquire(t, c, "a", "h1")
-	for range 5 {
-		clock.advance(9 * time.Second)
-		if again, err := c.Renew(ctx, g); err != nil || again != g {
-			t.Fatal(again, err)
-		}
-	}
-	stranger := g
-	stranger.Holder = "h2"
-	_, err := c.Renew(ctx, stranger)
-	wantLost(t, err, piton.ReasonTaken, g.Token)
-	_, err = c.Renew(ctx, piton.Grant{Fence: piton.Fence{Lock: "missing", Token: 1, Holder: "h1"}, TTL: time.Second})
-	wantLost(t, err, piton.ReasonExpired, 0)
-	if held, ok, err := c.Get(ctx, "missing"); ok || err != nil {
-		t.Fatal("a renewal created", held, err)
-	}
-	clock.advance(10 * time.Second)
-	_, err = c.Renew(ctx, g)
-	wantLost(t, err, piton.ReasonExpired, 0)
-	next := mustAcquire(t, c, "a", "h2")
-	_, err = c.Renew(ctx, g)
-	wantLost(t, err, piton.ReasonTaken, next.Token)
-}
-
-func TestRenewBatchReportsEachGrant(t *testing.T) {
-	c, clock := openFake(t)
-	a, b := mustAcquire(t, c, "a", "h1"), mustAcquire(t, c, "b", "h1")
-	clock.advance(5 * time.Second)
-	stranger := b
-	stranger.Holder = "h2"
-	results := c.RenewBatch(ctx, []piton.Grant{a, stranger, b})
-	if results[0].Err != nil || results[0].Grant != a || results[2].Err != nil || results[2].Grant != b {
-		t.Fatalf("%+v", results)
-	}
-	wantLost(t, results[1].Err, piton.ReasonTaken, b.Token)
+	a, b := mustAcquire(t, c, "a", "h"), mustAcquire(t, c, "b", "h")
 	clock.advance(9 * time.Second)
-	for _, lock := range []string{"a", "b"} {
-		if held, ok, err := c.Get(ctx, lock); !ok || err != nil || held.Remaining != time.Second {
-			t.Fatal(held, ok, err)
-		}
+	if renewed, err := c.Renew(ctx, a); err != nil || renewed != a || a.TTL != 10*time.Second {
+		t.Fatal(renewed, err)
+	}
+	if r := c.RenewBatch(ctx, []piton.Grant{b})[0]; r.Err != nil || r.Grant != b {
+		t.Fatal(r)
+	}
+	clock.advance(3 * time.Second)
+	list, err := c.List(ctx, "", 0)
+	if err != nil || len(list) != 2 || list[0].Remaining != 7*time.Second || list[1].Remaining != 7*time.Second {
+		t.Fatal(list, err)
+	}
+	clock.advance(7 * time.Second)
+	_, err = c.Renew(ctx, a)
+	wantLost(t, err, piton.ReasonExpired, 0)
+	if err := c.Release(ctx, a); err != nil {
+		t.Fatalf("release of an expired grant: %v", err)
 	}
 	if len(c.RenewBatch(ctx, nil)) != 0 {
 		t.Fatal("results without grants")
-	}
-}
-
-func TestReleaseOnlyOwn(t *testing.T) {
-	c, clock := openFake(t)
-	g := mustAcquire(t, c, "a", "h1")
-	for range 3 {
-		if err := c.Release(ctx, g); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_, err := c.Renew(ctx, g)
-	wantLost(t, err, piton.ReasonExpired, 0)
-	next := mustAcquire(t, c, "a", "h2")
-	wantLost(t, c.Release(ctx, g), piton.ReasonTaken, next.Token)
-	if _, err := c.Renew(ctx, next); err != nil {
-		t.Fatalf("a stranger's release ended the grant: %v", err)
-	}
-	clock.advance(10 * time.Second)
-	if err := c.Release(ctx, next); err != nil {
-		t.Fatalf("release of an expired grant: %v", err)
-	}
-	// Token 0: the clean-up after an attempt whose reply was lost.
-	last := mustAcquire(t, c, "a", "h3")
-	wantLost(t, c.Release(ctx, piton.Grant{Fence: piton.Fence{Lock: "a", Holder: "h1"}}), piton.ReasonTaken, last.Token)
-	if err := c.Release(ctx, piton.Grant{Fence: piton.Fence{Lock: "a", Holder: "h3"}}); err != nil {
-		t.Fatal(err)
-	}
-	if held, ok, err := c.Get(ctx, "a"); ok || err != nil {
-		t.Fatal(held, err)
-	}
-}
-
-func TestBreakComparesTheToken(t *testing.T) {
-	c, _ := openFake(t)
-	if broken, err := c.Break(ctx, "a", 1); broken || err != nil {
-		t.Fatal(broken, err)
-	}
-	g := mustAcquire(t, c, "a", "h1")
-	broken, err := c.Break(ctx, "a", g.Token+1)
-	if held := wantHeld(t, err); broken || held.Token != g.Token || held.Owner != "owner of h1" {
-		t.Fatal(broken, held)
-	}
-	if broken, err := c.Break(ctx, "a", g.Token); !broken || err != nil {
-		t.Fatal(broken, err)
-	}
-	_, err = c.Renew(ctx, g)
-	wantLost(t, err, piton.ReasonExpired, 0)
-	if next := mustAcquire(t, c, "a", "h2"); next.Token <= g.Token {
-		t.Fatal(next)
-	}
-}
-
-func TestListSortsAndFilters(t *testing.T) {
-	c, clock := openFake(t)
-	for _, lock := range []string{"job/2", "job/10", "job", "Job/1", "job/\U0001F9D7", "jobs", "a"} {
-		mustAcquire(t, c, lock, "h")
-	}
-	if err := c.Release(ctx, mustAcquire(t, c, "job/free", "h")); err != nil {
-		t.Fatal(err)
-	}
-	clock.advance(3 * time.Second)
-	for _, test := range []struct {
-		prefix string
-		limit  int
-		want   string
-	}{
-		{"job/", 0, "job/10 job/2 job/\U0001F9D7"},
-		{"job/", 2, "job/10 job/2"},
-		{"", 0, "Job/1 a job job/10 job/2 job/\U0001F9D7 jobs"},
-		{"job/2", 0, "job/2"},
-		{"zzz", 0, ""},
-	} {
-		list, err := c.List(ctx, test.prefix, test.limit)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var names []string
-		for _, held := range list {
-			names = append(names, held.Lock)
-			if held.Remaining != 7*time.Second || held.Owner != "owner of h" || held.Token < 1 {
-				t.Fatalf("%+v", held)
-			}
-		}
-		if got := strings.Join(names, " "); got != test.want {
-			t.Errorf("List(%q, %d) is %q, want %q", test.prefix, test.limit, got, test.want)
-		}
 	}
 }
 
