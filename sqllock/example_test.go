@@ -3,6 +3,7 @@ package sqllock_test
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"log"
 
 	"github.com/pitonlock/piton"
@@ -10,27 +11,29 @@ import (
 	"github.com/pitonlock/piton/sqllock"
 )
 
-// The database that keeps the data can keep the locks, too.
+// One database serves as both coordinator and guarded storage.
 func Example() {
 	ctx := context.Background()
-	var db *sql.DB // sql.Open("pgx", "postgres://...")
-	coordinator, err := sqllock.New(db, sqllock.Postgres)
+	db, err := sql.Open("mysql", "app@tcp(127.0.0.1:3306)/app")
 	if err != nil {
 		log.Fatal(err)
 	}
-	guard, err := sqlguard.New(db, sqlguard.Postgres)
+	coordinator, err := sqllock.New(db, sqllock.MySQL)
 	if err != nil {
 		log.Fatal(err)
 	}
-	for _, migrate := range []func(context.Context) error{coordinator.Migrate, guard.Migrate} {
-		if err := migrate(ctx); err != nil {
-			log.Fatal(err)
-		}
+	guard, err := sqlguard.New(db, sqlguard.MySQL)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := errors.Join(coordinator.Migrate(ctx), guard.Migrate(ctx)); err != nil {
+		log.Fatal(err)
 	}
 	locker, err := piton.New(coordinator, piton.WithGuards(guard))
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer locker.Close(ctx)
 	err = locker.Do(ctx, "invoices/7", func(ctx context.Context, lease *piton.Lease) error {
 		return guard.Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, "UPDATE invoices SET paid = true WHERE id = 7")

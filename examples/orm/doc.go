@@ -1,3 +1,3 @@
-// Package orm shows that queries stay as they are when their table gets a fence: the
-// same small job by GORM, by code of sqlc and by plain database/sql.
+// Package orm runs the same job on a fenced table with GORM, sqlc and database/sql. The queries need
+// no changes; they only have to run in the guard's transaction.
 package orm

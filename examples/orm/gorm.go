@@ -15,8 +15,8 @@ type Invoice struct {
 	Paid      bool
 }
 
-// PayByGORM is GORM as in any program: it has never heard of Piton.
-func PayByGORM(db *gorm.DB, id int64) error {
+// PayWithGORM marks an invoice as paid. It is ordinary GORM code, unaware of Piton.
+func PayWithGORM(db *gorm.DB, id int64) error {
 	return db.Transaction(func(db *gorm.DB) error {
 		var invoice Invoice
 		if err := db.First(&invoice, id).Error; err != nil {
@@ -27,8 +27,8 @@ func PayByGORM(db *gorm.DB, id int64) error {
 	})
 }
 
-// WithTx is db within a transaction that somebody else has begun and will end, such as
-// sqlguard's Guard.Tx. Transactions that are begun on it are savepoints there.
+// WithTx returns a GORM session that runs in tx, such as the transaction of Guard.Tx. Transactions
+// started on the session become savepoints.
 func WithTx(ctx context.Context, db *gorm.DB, tx *sql.Tx) *gorm.DB {
 	db = db.Session(&gorm.Session{Context: ctx, NewDB: true})
 	db.Statement.ConnPool = tx

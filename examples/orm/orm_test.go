@@ -29,9 +29,9 @@ const account = "account:7" // the lock of the invoices of account 7
 func TestGORM(t *testing.T) {
 	s := newShop(t)
 	s.test(func(ctx context.Context) error {
-		return PayByGORM(s.gorm.WithContext(ctx), 1)
+		return PayWithGORM(s.gorm.WithContext(ctx), 1)
 	}, func(ctx context.Context, tx *sql.Tx) error {
-		return PayByGORM(WithTx(ctx, s.gorm, tx), 1)
+		return PayWithGORM(WithTx(ctx, s.gorm, tx), 1)
 	})
 }
 
@@ -39,9 +39,9 @@ func TestSQLC(t *testing.T) {
 	s := newShop(t)
 	queries := invoices.New(s.db)
 	s.test(func(ctx context.Context) error {
-		return PayBySQLC(ctx, queries, 1)
+		return PayWithSQLC(ctx, queries, 1)
 	}, func(ctx context.Context, tx *sql.Tx) error {
-		return PayBySQLC(ctx, queries.WithTx(tx), 1)
+		return PayWithSQLC(ctx, queries.WithTx(tx), 1)
 	})
 }
 
@@ -58,7 +58,7 @@ func TestDatabaseSQL(t *testing.T) {
 type shop struct {
 	t      *testing.T
 	gorm   *gorm.DB
-	db     *sql.DB // of gorm
+	db     *sql.DB // underlies gorm
 	guard  *sqlguard.Guard
 	locker *piton.Locker
 }
@@ -94,30 +94,31 @@ func (s *shop) must(err error) {
 	}
 }
 
-// test runs the same job as it was before there was a fence, and within a transaction.
-func (s *shop) test(before func(ctx context.Context) error, within func(ctx context.Context, tx *sql.Tx) error) {
+// test runs a job without a lock, as a stale holder, and under a valid lease.
+func (s *shop) test(unguarded func(ctx context.Context) error, guarded func(ctx context.Context, tx *sql.Tx) error) {
 	s.t.Helper()
-	if err := before(s.t.Context()); !sqlfence.NotAdmitted(err) {
-		s.t.Errorf("without a lock: %v; want it refused by the database", err)
+	if err := unguarded(s.t.Context()); !sqlfence.NotAdmitted(err) {
+		s.t.Errorf("without a lock: %v; want it rejected by the database", err)
 	}
 	s.wantPaid(false)
 
 	s.must(s.locker.Do(s.t.Context(), account, func(ctx context.Context, lease *piton.Lease) error {
-		// Another holder comes, as after the end of a lease that a frozen process still
-		// believes in.
+		// Simulate a newer holder taking over.
 		next := lease.Fence()
 		next.Token++
 		s.must(s.guard.Seal(ctx, next))
-		if err := s.guard.Tx(ctx, lease.Fence(), within); !errors.Is(err, piton.ErrStale) {
-			s.t.Errorf("of a stale holder: %v; want it refused as stale", err)
+		if err := s.guard.Tx(ctx, lease.Fence(), guarded); !errors.Is(err, piton.ErrStale) {
+			s.t.Errorf("as a stale holder: %v; want it rejected as stale", err)
 		}
 		return nil
 	}))
 	s.wantPaid(false)
 
-	s.must(s.locker.Do(s.t.Context(), account, func(ctx context.Context, lease *piton.Lease) error {
-		return s.guard.Tx(ctx, lease.Fence(), within)
-	}))
+	ctx, locker, guard := s.t.Context(), s.locker, s.guard
+	err := locker.Do(ctx, "account:7", func(ctx context.Context, lease *piton.Lease) error {
+		return guard.Tx(ctx, lease.Fence(), guarded)
+	})
+	s.must(err)
 	s.wantPaid(true)
 }
 

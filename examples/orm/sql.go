@@ -5,13 +5,13 @@ import (
 	"database/sql"
 )
 
-// Querier is what *sql.DB and *sql.Tx have in common.
+// Querier is implemented by *sql.DB and *sql.Tx.
 type Querier interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// Pay is plain database/sql.
+// Pay marks an invoice as paid, using database/sql.
 func Pay(ctx context.Context, db Querier, id int64) error {
 	var paid bool
 	err := db.QueryRowContext(ctx, "SELECT paid FROM invoices WHERE id = $1", id).Scan(&paid)

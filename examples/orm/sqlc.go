@@ -6,8 +6,8 @@ import (
 	"github.com/pitonlock/piton/examples/orm/invoices"
 )
 
-// PayBySQLC calls what sqlc has generated from queries.sql.
-func PayBySQLC(ctx context.Context, queries *invoices.Queries, id int64) error {
+// PayWithSQLC marks an invoice as paid, using the code that sqlc generated from queries.sql.
+func PayWithSQLC(ctx context.Context, queries *invoices.Queries, id int64) error {
 	invoice, err := queries.GetInvoice(ctx, id)
 	if err != nil || invoice.Paid {
 		return err

@@ -24,7 +24,7 @@ func Example() {
 	if err := coordinator.Migrate(ctx); err != nil {
 		log.Fatal(err)
 	}
-	locker, err := piton.New(coordinator) // piton.WithGuards(...): sqlguard on stdlib.OpenDBFromPool(pool)
+	locker, err := piton.New(coordinator) // add piton.WithGuards to protect your storage
 	if err != nil {
 		log.Fatal(err)
 	}
