@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	seeds = flag.Uint64("seeds", 1000, "number of plans to run")
+	seeds = flag.Uint64("seeds", 200, "number of plans to run")
 	first = flag.Uint64("first", 0, "first seed")
 	only  = flag.String("plan", "", "run only this plan; add -v to print its trace")
 )
@@ -33,6 +33,14 @@ func TestSimulations(t *testing.T) {
 		}
 		return
 	}
+	simulate(t, *first, *seeds)
+}
+
+// The unmodified code passes every seed that the mutation tests in internal/e2e use.
+func TestLongSimulations(t *testing.T) { simulate(t, 0, 5000) }
+
+// simulate runs count consecutive seeds in parallel and stops at the first violation.
+func simulate(t *testing.T, firstSeed, count uint64) {
 	var runs, steps, writes atomic.Uint64
 	startTime := time.Now()
 	t.Cleanup(func() {
@@ -43,13 +51,13 @@ func TestSimulations(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			for n := next.Add(1); n <= *seeds; n = next.Add(1) {
-				r := Run(t, NewPlan(*first+n-1))
+			for n := next.Add(1); n <= count; n = next.Add(1) {
+				r := Run(t, NewPlan(firstSeed+n-1))
 				runs.Add(1)
 				steps.Add(uint64(r.Steps))
 				writes.Add(uint64(r.Writes))
 				if r.Violation != "" {
-					next.Store(*seeds) // one is enough
+					next.Store(count) // one is enough
 					t.Fatal(explain(t, r))
 				}
 			}
@@ -83,7 +91,7 @@ func TestPlanStringRoundTrip(t *testing.T) {
 
 // A seed must reproduce its trace. In rare plans a select has two ready channels and Go picks one
 // at random. Such a plan has several possible traces, and each must recur.
-func TestPlansAreRepeatable(t *testing.T) {
+func TestLongPlansAreRepeatable(t *testing.T) {
 	const plans, mayDiffer, tries = 300, 5, 30
 	differ := 0
 	for seed := range uint64(plans) {
