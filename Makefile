@@ -18,12 +18,12 @@ test: ## Install missing servers; run unit, conformance and CLI tests
 
 test-long: ## Run fault campaigns, scale tests, models, mutants and the portable build
 	sh internal/servertest/install.sh long
-	$(TEST) $(RACE) -p 2 -timeout 40m -run '^TestLong' work
+	$(TEST) $(RACE) -p 2 -timeout 40m -tags etcdserver -run '^TestLong' work
 	$(TEST) -tags piton_portable -skip '^TestLong' $(PORTABLE)
 
 lint: ## Check formatting and workflows; run vet (also for macOS and Windows) and staticcheck
 	! go run mvdan.cc/gofumpt@v0.9.2 -l . | grep .
-	go vet work
+	go vet -tags etcdserver work
 	GOOS=darwin go vet ./... $(PORTABLE)
 	GOOS=windows go vet ./... $(PORTABLE)
 	go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 work
