@@ -12,6 +12,9 @@ import (
 	"github.com/pitonlock/piton/locktest"
 )
 
+// auditPage is mostly generated from the analyzers' comments and test data.
+const auditPage = "docs/audit.md"
+
 // captures returns the first group of each match of pattern.
 func captures(pattern, text string) []string {
 	var all []string
@@ -35,8 +38,8 @@ func allCode(t *testing.T, extensions ...string) string {
 func TestSnippetsAreCompiled(t *testing.T) {
 	code := allCode(t, ".go")
 	for page, text := range readFiles(t, ".md") {
-		if page == "docs/audit.md" {
-			continue // generated from the analyzers' test data
+		if page == auditPage {
+			continue
 		}
 		for _, snippet := range captures("(?s)```go\n(.*?)```", text) {
 			if !strings.Contains(code, collapseSpace(snippet)) {
@@ -74,11 +77,14 @@ func hasAnchor(page, anchor string) bool {
 			return true
 		}
 	}
-	return false
+	return strings.Contains(page, `id="`+anchor+`"`)
 }
 
 func TestProseIsWrapped(t *testing.T) {
 	for page, text := range readFiles(t, ".md") {
+		if page == auditPage {
+			continue
+		}
 		inCode := false
 		for i, line := range strings.Split(text, "\n") {
 			if strings.HasPrefix(line, "```") {

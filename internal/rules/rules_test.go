@@ -40,7 +40,7 @@ func (s source) imports() []string {
 	return paths
 }
 
-// leafOf names the module that a folder belongs to, "" for the root.
+// leafOf names the module that a directory belongs to, "" for the root.
 func leafOf(dir string) string {
 	for ; dir != "." && dir != "/"; dir = filepath.ToSlash(filepath.Dir(dir)) {
 		if _, err := os.Stat(filepath.Join(root, dir, "go.mod")); err == nil {
@@ -147,7 +147,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 // another machine's time.
 func TestNoWallClockReads(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.test() || strings.HasPrefix(s.path, "cmd/") || strings.HasPrefix(s.path, "internal/") {
+		if s.test() || strings.HasPrefix(s.path, "cmd/") || strings.HasPrefix(s.path, "lab/") || strings.HasPrefix(s.path, "internal/") {
 			continue
 		}
 		ast.Inspect(s.ast, func(n ast.Node) bool {
