@@ -56,7 +56,9 @@ func Open(ctx context.Context, raw, prefix string) (Server, error) {
 		}
 		return consulServer{client}, nil
 	}
-	return nil, &backend.URLError{Problem: fmt.Sprintf("coordinator %s cannot be shared between processes; use sqlite:///path or a server URL", backend.Redact(raw))}
+	return nil, &backend.URLError{Problem: fmt.Sprintf(
+		"coordinator %s cannot be shared between processes; use sqlite:///path or a server URL",
+		backend.Redact(raw))}
 }
 
 // Setup creates the lock table, if server needs one.

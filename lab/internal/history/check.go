@@ -92,7 +92,11 @@ func (f *Finding) addViolation(events []*Event, format string, args ...any) {
 			excerpt = append(excerpt, *e)
 		}
 	}
-	f.Violations = append(f.Violations, Violation{fmt.Sprintf(format, args...), excerpt.Sorted(), events[len(events)-1].Call})
+	f.Violations = append(f.Violations, Violation{
+		Description: fmt.Sprintf(format, args...),
+		Excerpt:     excerpt.Sorted(),
+		call:        events[len(events)-1].Call,
+	})
 }
 
 // malformed describes the first event that cannot be checked, or returns "" if all are valid.

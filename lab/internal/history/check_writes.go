@@ -26,7 +26,8 @@ func (s *lockHistory) checkPhantom(f *Finding, storage string, journaled, starte
 	const what = "storage accepted a write from %s%s after %s had acquired the lock%s"
 	if journaled != nil {
 		if newer, evidence := s.isNewer(journaled.Holder, entry.Holder); newer {
-			f.addViolation(append(evidence, journaled, entry), what, s.workerOf(entry), withToken(entry), s.workerOf(journaled), withToken(journaled))
+			f.addViolation(append(evidence, journaled, entry), what,
+				s.workerOf(entry), withToken(entry), s.workerOf(journaled), withToken(journaled))
 			return
 		}
 	}
@@ -35,7 +36,8 @@ func (s *lockHistory) checkPhantom(f *Finding, storage string, journaled, starte
 		return
 	}
 	if newer, evidence := s.isNewer(started.Holder, entry.Holder); newer {
-		f.addViolation(append(evidence, started, request, entry), what, s.workerOf(entry), withToken(entry), s.workerOf(started), withToken(started))
+		f.addViolation(append(evidence, started, request, entry), what,
+			s.workerOf(entry), withToken(entry), s.workerOf(started), withToken(started))
 	}
 }
 
@@ -101,7 +103,8 @@ func (s *lockHistory) grantedAt(holder string) time.Duration {
 func checkNoLostUpdate(s *lockHistory, f *Finding) {
 	for _, o := range s.overwrites(f) {
 		f.addViolation([]*Event{o.replaced, o.request, o.entry}, "%s read %s = %s, then overwrote the %s written by %s",
-			o.request.Process, o.key, formatState(value(o.request, o.key).Was), formatState(value(o.entry, o.key).Was), s.workerOf(o.replaced))
+			o.request.Process, o.key, formatState(value(o.request, o.key).Was),
+			formatState(value(o.entry, o.key).Was), s.workerOf(o.replaced))
 	}
 	for _, e := range s.events {
 		c := s.call(e)

@@ -56,7 +56,8 @@ func (d *diagram) svg(title string) *svgImage {
 		o.draw()
 	}
 	for i, name := range d.lanes {
-		fmt.Fprintf(img, `<text class="name" x="%d" y="%d">%s</text><path class="lane" d="M%[1]d %[4]dV%[5]d"/>`, img.x(i), img.top+20, html.EscapeString(name), img.top+30, img.height-14)
+		fmt.Fprintf(img, `<text class="name" x="%d" y="%d">%s</text><path class="lane" d="M%[1]d %[4]dV%[5]d"/>`,
+			img.x(i), img.top+20, html.EscapeString(name), img.top+30, img.height-14)
 	}
 	for _, kind := range []barKind{faulty, leased, stale} {
 		for _, b := range d.bars {
@@ -121,7 +122,9 @@ func (img *svgImage) yAt(at time.Duration) int {
 
 // isVisible reports whether any unfolded row falls within b.
 func (img *svgImage) isVisible(b bar) bool {
-	return slices.ContainsFunc(img.rows, func(r row) bool { return r.style != styleFolded && b.from <= r.at && r.at <= b.to })
+	return slices.ContainsFunc(img.rows, func(r row) bool {
+		return r.style != styleFolded && b.from <= r.at && r.at <= b.to
+	})
 }
 
 func (img *svgImage) bar(b bar) {
@@ -130,7 +133,8 @@ func (img *svgImage) bar(b bar) {
 		return
 	}
 	if b.kind == leased {
-		fmt.Fprintf(img, `<rect class="leased" x="%d" y="%d" width="10" height="%d" rx="3"/>`, x-5, from, max(4, to-from))
+		fmt.Fprintf(img, `<rect class="leased" x="%d" y="%d" width="10" height="%d" rx="3"/>`,
+			x-5, from, max(4, to-from))
 		return
 	}
 	fmt.Fprintf(img, `<line class="%s" x1="%d" y1="%d" x2="%[2]d" y2="%[4]d"/>`, b.kind, x, from, max(from+4, to))
@@ -180,7 +184,8 @@ func (img *svgImage) caption(r row, class, text string, left, right, y int) {
 	case long:
 		anchor, x = "end", right-14
 	}
-	fmt.Fprintf(img, `<text class="label %s" text-anchor="%s" x="%d" y="%d">%s</text>`, class, anchor, x, y, html.EscapeString(text))
+	fmt.Fprintf(img, `<text class="label %s" text-anchor="%s" x="%d" y="%d">%s</text>`,
+		class, anchor, x, y, html.EscapeString(text))
 }
 
 // gap returns the bounds of r's label: the first gap for coordinator calls and the last for
@@ -204,5 +209,6 @@ func (img *svgImage) note(r row, x, y int) {
 	if r.from == len(img.lanes)-1 && r.from > 0 {
 		anchor, x = "end", x-32
 	}
-	fmt.Fprintf(img, `<text class="note %s" text-anchor="%s" x="%d" y="%d">%s</text>`, r.style, anchor, x, y+4, html.EscapeString(r.text))
+	fmt.Fprintf(img, `<text class="note %s" text-anchor="%s" x="%d" y="%d">%s</text>`,
+		r.style, anchor, x, y+4, html.EscapeString(r.text))
 }

@@ -35,7 +35,9 @@ func (c Color) Paint(s string, enabled bool) string {
 	return "\x1b[" + string(c) + "m" + s + "\x1b[0m"
 }
 
-var colors = map[style]Color{styleViolation: Red, styleRejected: Green, styleUnknown: Yellow, styleFault: Yellow, styleFolded: Dim}
+var colors = map[style]Color{
+	styleViolation: Red, styleRejected: Green, styleUnknown: Yellow, styleFault: Yellow, styleFolded: Dim,
+}
 
 // Text draws the lock with the most violations for a terminal.
 func (r *Run) Text(out io.Writer, color bool) {

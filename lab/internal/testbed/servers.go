@@ -59,7 +59,9 @@ func (g *serverGroup) addresses() []string {
 func (g *serverGroup) url() string { return g.urlFor(g.addresses()) }
 
 func hasFault(plan fault.Plan, k fault.Kind, target fault.Target) bool {
-	return slices.ContainsFunc(slices.Concat(plan...), func(f fault.Fault) bool { return f.Kind == k && f.Target == target })
+	return slices.ContainsFunc(slices.Concat(plan...), func(f fault.Fault) bool {
+		return f.Kind == k && f.Target == target
+	})
 }
 
 // start starts system, with a replica or an adjustable clock if plan needs one.

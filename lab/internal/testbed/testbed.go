@@ -30,8 +30,8 @@ type endpoint struct {
 	managed    *serverGroup // nil unless the testbed started the servers
 	isTempFile bool
 
-	// proxies is indexed by worker and then by server, so a fault can isolate one worker. Index 0 is
-	// for the lab itself, which must follow a failover.
+	// proxies is indexed by worker and then by server, so a fault can isolate one worker. Index 0
+	// is for the lab itself, which must follow a failover.
 	proxies       [][]*faultproxy.Proxy
 	withAddresses func([]string) string // rewrites raw to other addresses
 	traffic       []atomic.Int64        // bytes seen, by worker
