@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -84,6 +85,8 @@ func (c Config) checkFault(f fault.Fault) error {
 		return fmt.Errorf("cannot proxy %s (socket, TLS, Sentinel or Cluster); use --servers", backend.Redact(location))
 	case !c.Servers:
 		return fmt.Errorf("%s is your own server, which the lab never disrupts; use --servers", backend.Redact(location))
+	case f.Kind == fault.Skew && runtime.GOOS != "linux":
+		return errors.New("the lab can skew a clock only on Linux")
 	case restricted && !slices.Contains(systems, location):
 		return fmt.Errorf("%s does not support it; use %s", location, strings.Join(systems, ", "))
 	}
