@@ -107,6 +107,9 @@ func (w *watcher) loop() {
 		if !hasChildren && !w.processes.hasOrphans() {
 			return
 		}
+		if w.exited { // stop what the command left behind
+			w.terminate()
+		}
 		// Read the clock before the requests. Otherwise a watcher that was suspended in between
 		// would enforce a deadline that has since been extended.
 		now := uptime()
@@ -196,7 +199,6 @@ func (w *watcher) reap() bool {
 		case status.Exited() || status.Signaled():
 			w.status, w.exited = status, true
 			w.processes.leaderExited()
-			w.terminate()
 		default: // on BSD and macOS, status.Stopped is false for SIGSTOP
 			w.handleStop(status.StopSignal())
 		}
