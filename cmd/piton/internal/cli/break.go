@@ -80,9 +80,10 @@ func (c *breakCmd) Run(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
-	attempt, err := lockbreak.Break(ctx, coordinator, c.Lock, token, func(a lockbreak.Attempt) error {
+	record := func(a lockbreak.Attempt) error {
 		return log.Append(breakEntry{lockbreak.NewStamp(), b.Redacted, newBreakJSON(a)})
-	})
+	}
+	attempt, err := lockbreak.Break(ctx, coordinator, c.Lock, token, record)
 	if attempt.LogErr != nil {
 		say("lock %q: cannot log the outcome for token %d: %v", c.Lock, token, attempt.LogErr)
 	}
@@ -119,7 +120,8 @@ func (c *breakCmd) print(b connect.Conn, a lockbreak.Attempt) error {
 		return exitf(exitHeld, "lock %q is %s, not with token %d; nothing was broken",
 			a.Lock, state, a.Token)
 	case a.Outcome == lockbreak.Broken:
-		fmt.Printf("lock %q: the lease with token %d is broken; the lock is free\n", a.Lock, a.Token)
+		fmt.Printf("lock %q: the lease with token %d is broken; the lock is free\n",
+			a.Lock, a.Token)
 	default:
 		fmt.Printf("lock %q is already free; nothing was broken\n", a.Lock)
 	}

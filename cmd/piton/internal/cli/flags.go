@@ -71,7 +71,7 @@ type fenceFlag struct {
 
 func (f fenceFlag) parseFence() (piton.Fence, error) {
 	if f.Fence == "" {
-		return piton.Fence{}, usagef("PITON_FENCE is not set; run this under piton run, or pass --fence")
+		return piton.Fence{}, usagef("PITON_FENCE is not set; run this under piton run")
 	}
 	fence, err := piton.ParseFence(f.Fence)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 var usageLines = strings.NewReplacer(
 	"run <lock> [flags]\n", "run [flags] <lock> -- <command> [<arg> ...]\n",
 	"sql [flags]\n", "sql [flags] [-- <value> ...]\n",
-	"audit [<code|live> [<packages> ...]] [flags]\n", "audit [code|live] [flags] [<packages> ...]\n",
+	"[<code|live> [<packages> ...]] [flags]\n", "[code|live] [flags] [<packages> ...]\n",
 )
 
 // printHelp prints kong's help, but moves a final "Exit codes:" paragraph below the flags.

@@ -57,8 +57,10 @@ func (c *httpCmd) Run(ctx context.Context) error {
 	}
 	req.Header.Set(httpguard.Header, f.String())
 	client := &http.Client{
-		Transport:     &httpguard.Transport{Base: httptimeout.NewTransport(c.Timeout)},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: &httpguard.Transport{Base: httptimeout.NewTransport(c.Timeout)},
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 	resp, err := client.Do(req)
 	if err != nil {

@@ -145,7 +145,8 @@ func (s *runSession) acquire(ctx context.Context) (err error) {
 		return s.acquireError(err)
 	}
 	var heartbeat string // helps to tell a busy holder from a dead one
-	if inspector, ok := s.backend.Coordinator.(piton.Inspector); ok && errors.Is(err, piton.ErrHeld) {
+	inspector, ok := s.backend.Coordinator.(piton.Inspector)
+	if ok && errors.Is(err, piton.ErrHeld) {
 		ctx, cancel := context.WithTimeout(ctx, supervise.ProbeTimeout)
 		defer cancel()
 		held, _, _ := inspector.Get(ctx, s.Lock)
@@ -179,7 +180,8 @@ func (s *runSession) acquireError(err error) error {
 	if problem, ok := connect.TTLProblem(err); ok {
 		return usagef("--ttl %v is not supported by the coordinator: %s", s.TTL, problem)
 	}
-	return exitf(exitUnavailable, "%s%s", strings.TrimSuffix(s.scrub(err), "."), connect.Advice(err))
+	text := strings.TrimSuffix(s.scrub(err), ".")
+	return exitf(exitUnavailable, "%s%s", text, connect.Advice(err))
 }
 
 // printWarnings reports unsafe server settings. It is not called until the coordinator has
