@@ -77,7 +77,7 @@ func (c *auditCmd) Run(ctx context.Context) error {
 	var collector audit.Collector
 	if len(packages) > 0 {
 		progress := time.AfterFunc(auditProgressDelay, func() {
-			say("reading the packages; the first run compiles their dependencies and can take minutes")
+			logf("reading the packages; the first run compiles their dependencies and can take minutes")
 		})
 		collector.AddCode(ctx, packages)
 		progress.Stop()
@@ -92,7 +92,7 @@ func (c *auditCmd) Run(ctx context.Context) error {
 	report := collector.Report()
 	if checked := report.Count(check.Pass) + report.Count(check.Fail); checked == 0 && collector.Incomplete {
 		for _, gap := range report.Gaps {
-			say("%s", gap)
+			logf("%s", gap)
 		}
 		return exitCode(exitNotAudited)
 	}

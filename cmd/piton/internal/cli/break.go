@@ -60,7 +60,7 @@ func (c *breakCmd) Run(ctx context.Context) error {
 	var token piton.Token
 	if c.Token != nil {
 		if token = piton.Token(*c.Token); token < 1 || token > piton.MaxToken {
-			return usagef("--token %d is out of range; see piton show %s", *c.Token, plain(c.Lock))
+			return usagef("--token %d is out of range; see piton show %s", *c.Token, quoteName(c.Lock))
 		}
 	}
 	log, err := lockbreak.OpenLog(c.Log)
@@ -85,7 +85,7 @@ func (c *breakCmd) Run(ctx context.Context) error {
 	}
 	attempt, err := lockbreak.Break(ctx, coordinator, c.Lock, token, record)
 	if attempt.LogErr != nil {
-		say("lock %q: cannot log the outcome for token %d: %v", c.Lock, token, attempt.LogErr)
+		logf("lock %q: cannot log the outcome for token %d: %v", c.Lock, token, attempt.LogErr)
 	}
 	switch {
 	case errors.Is(err, lockbreak.ErrLog):

@@ -67,7 +67,7 @@ func (c *checkCmd) Run(ctx context.Context) error {
 	}
 	err = c.checkAll(ctx, b, harness)
 	if cleanupErr := session.Cleanup(); cleanupErr != nil {
-		say("coordinator %s: the test locks %s* could not be removed: %v",
+		logf("coordinator %s: the test locks %s* could not be removed: %v",
 			b.Redacted, session.Prefix, redact.Error(cleanupErr, c.Coordinator))
 		if err == nil {
 			return exitCode(exitUnavailable)
@@ -130,7 +130,7 @@ func (g guaranteeJSON) print() {
 	case g.NotApplicable:
 		verdict = "does not apply"
 	}
-	fmt.Printf("%-24s%-24s%s\n", g.Name, verdict, rough(time.Duration(g.Millis)*time.Millisecond))
+	fmt.Printf("%-24s%-24s%s\n", g.Name, verdict, humanize(time.Duration(g.Millis)*time.Millisecond))
 	if !g.Passed {
 		observed := strings.ReplaceAll(g.Error, "\n", "; ")
 		fmt.Printf("    %s\n    Observed: %s\n    %s\n", g.Text, observed, g.Advice)

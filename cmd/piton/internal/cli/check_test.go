@@ -47,7 +47,7 @@ func testCheckPasses(t *testing.T, url string) {
 	t.Helper()
 	before := tokenOf(t, url, "somebody else's")
 	var out bytes.Buffer
-	check := pitonCommand([]string{state(t)}, "check", "--json", url)
+	check := pitonCommand([]string{tempState(t)}, "check", "--json", url)
 	check.Stdout = &out
 	if err := check.Run(); err != nil {
 		t.Errorf("check: %v: %s", err, out.Bytes())
@@ -113,13 +113,13 @@ func TestInterruptedCheckCleansUpRedis(t *testing.T) {
 	t.Parallel()
 	for signal, code := range map[os.Signal]int{os.Interrupt: 130, syscall.SIGTERM: 143} {
 		redis := servertest.StartRedis(t)
-		p := start(t, []string{state(t)}, "check", redis.URL())
+		p := start(t, []string{tempState(t)}, "check", redis.URL())
 		servertest.Eventually(t, waitTimeout, func() bool {
 			keys, _ := redis.Command(t, "KEYS", "*piton-check-*").([]any)
 			return len(keys) > 0
 		}, "keys of the check")
 		p.signal(signal)
-		p.exits(code)
+		p.wantExit(code)
 		if keys := redis.Command(t, "KEYS", "*piton-check-*").([]any); len(keys) > 0 {
 			t.Errorf("left: %q", keys)
 		}
@@ -154,10 +154,10 @@ func TestLongInterruptedCheckCleansUp(t *testing.T) {
 				}
 				return len(held)
 			}
-			p := start(t, []string{state(t)}, "check", url)
+			p := start(t, []string{tempState(t)}, "check", url)
 			servertest.Eventually(t, waitTimeout, func() bool { return held() > 0 }, "a lock of the check")
 			p.signal(os.Interrupt)
-			p.exits(130)
+			p.wantExit(130)
 			kept, err := b.CountLeftovers(t.Context(), "piton-check-")
 			if n := held(); n+kept > 0 || err != nil {
 				t.Errorf("%d locks are held and %d keys kept, %v; stderr %q", n, kept, err, p.stderr.String())
@@ -181,13 +181,13 @@ func TestCheckDropsCreatedTables(t *testing.T) {
 				}
 				return strings.TrimSpace(db.Query(t, query))
 			}
-			p := start(t, []string{state(t)}, "check", db.URL())
-			p.says(&p.stdout, "\n") // the first guarantee
+			p := start(t, []string{tempState(t)}, "check", db.URL())
+			p.waitOutput(&p.stdout, "\n") // the first guarantee
 			if n := tables(); n != "2" {
 				t.Errorf("%s tables during the check", n)
 			}
 			p.signal(os.Interrupt)
-			p.exits(130)
+			p.wantExit(130)
 			if n := tables(); n != "0" {
 				t.Errorf("%s tables are left; stderr %q", n, p.stderr.String())
 			}
@@ -198,10 +198,10 @@ func TestCheckDropsCreatedTables(t *testing.T) {
 func TestLongCheckOutageIsNotViolation(t *testing.T) {
 	t.Parallel()
 	redis := servertest.StartRedis(t)
-	p := start(t, []string{state(t)}, "check", redis.URL())
-	p.says(&p.stdout, "\n") // the first guarantee
+	p := start(t, []string{tempState(t)}, "check", redis.URL())
+	p.waitOutput(&p.stdout, "\n") // the first guarantee
 	redis.Kill(t)
-	p.exits(exitUnavailable)
+	p.wantExit(exitUnavailable)
 	if s := p.stdout.String(); strings.Contains(s, "FAILS") {
 		t.Errorf("stdout: %s", s)
 	}
@@ -217,14 +217,14 @@ func TestInterruptIsNotOutage(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	p := start(t, []string{state(t)}, "check", "redis://"+listener.Addr().String())
+	p := start(t, []string{tempState(t)}, "check", "redis://"+listener.Addr().String())
 	c, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	p.signal(os.Interrupt)
-	p.exits(130)
+	p.wantExit(130)
 	if got := p.stderr.String(); got != "piton: interrupted\n" {
 		t.Errorf("stderr: %q", got)
 	}
@@ -235,7 +235,7 @@ func TestLongCheckMisconfiguredServer(t *testing.T) {
 	t.Parallel()
 	redis := servertest.StartRedis(t, "--maxmemory-policy", "allkeys-lru")
 	redis.Command(t, "ACL", "SETUSER", "mute", "on", ">s3cret", "~*", "+@all", "resetchannels")
-	cmd := pitonCommand([]string{state(t)}, "check", "redis://mute:s3cret@"+redis.Addr())
+	cmd := pitonCommand([]string{tempState(t)}, "check", "redis://mute:s3cret@"+redis.Addr())
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

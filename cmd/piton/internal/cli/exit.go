@@ -17,7 +17,7 @@ const (
 	exitUnknown      = 74 // a write may or may not have been applied
 	exitHeld         = 75 // another holder has the lock
 	exitLost         = 76 // the lease was lost
-	exitRefused      = 77 // storage rejected the fence
+	exitRejected     = 77 // storage rejected the fence
 	exitNotRunnable  = 126
 	exitNotFound     = 127
 	exitSignal       = 128 // plus the signal number
@@ -64,7 +64,7 @@ func fail(err error) int {
 		err = exit
 	}
 	if err.Error() != "" {
-		say("%v", err)
+		logf("%v", err)
 	}
 	return codeOf(err)
 }

@@ -60,7 +60,7 @@ func (c connection) requestError(b connect.Conn, err error) error {
 
 func warnAbout(b connect.Conn, warnings []string) {
 	for _, warning := range warnings {
-		say("coordinator %s: %s", b.Redacted, warning)
+		logf("coordinator %s: %s", b.Redacted, warning)
 	}
 }
 
@@ -102,7 +102,7 @@ func readFile(name string) (content []byte, err error) {
 		content, err = os.ReadFile(name)
 	}
 	if err != nil {
-		return nil, usagef("--file %s cannot be read: %v", plain(name), err)
+		return nil, usagef("--file %s cannot be read: %v", quoteName(name), err)
 	}
 	return content, nil
 }

@@ -14,10 +14,10 @@ func TestLongMissingPrivilegesAreNamed(t *testing.T) {
 	d := servertest.StartPostgres(t).NewDatabase(t)
 	d.Query(t, `REVOKE CREATE ON SCHEMA public FROM PUBLIC; CREATE ROLE poor LOGIN; CREATE TABLE a (v int);
 		CREATE ROLE reader LOGIN SUPERUSER; ALTER ROLE reader SET default_transaction_read_only = on`)
-	env := []string{state(t), "PITON_STORAGE=" + d.URL()}
-	start(t, env, "run", "--coordinator", d.URL(), "--guard", d.URL(), "l", "--", "true").exits(0)
-	start(t, env, "guard", "install", "--table", "a", "--lock", "'a'").exits(0)
-	start(t, env, "guard", "ledger", "on").exits(0)
+	env := []string{tempState(t), "PITON_STORAGE=" + d.URL()}
+	start(t, env, "run", "--coordinator", d.URL(), "--guard", d.URL(), "l", "--", "true").wantExit(0)
+	start(t, env, "guard", "install", "--table", "a", "--lock", "'a'").wantExit(0)
+	start(t, env, "guard", "ledger", "on").wantExit(0)
 	unprivileged, reader := withCredentials(t, d.URL(), "poor", "s3cret"), withCredentials(t, d.URL(), "reader", "s3cret")
 	expectOneLineFailures(t, []failureCase{
 		{code: exitUsage, want: []string{"permission denied for table piton_", "GRANT SELECT ON piton_ledger, "}, args: []string{"verify", "--storage", unprivileged}},

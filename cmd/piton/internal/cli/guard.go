@@ -151,7 +151,7 @@ func (c *guardUninstallCmd) Run(ctx context.Context) error {
 		}
 		keep, err := fences.Ledger(ctx)
 		if keep > 0 {
-			say("no fences remain, so the ledger sees no writes; piton guard ledger off removes it")
+			logf("no fences remain, so the ledger sees no writes; piton guard ledger off removes it")
 		}
 		return err
 	})
@@ -220,10 +220,10 @@ func (c *guardStatusCmd) printFences(ctx context.Context, fences *sqlfence.Fence
 		}
 		last := "-"
 		if s.Passed > 0 {
-			last = rough(s.Ago) + " ago"
+			last = humanize(s.Ago) + " ago"
 		}
 		rows[i] = []string{
-			plain(s.Fence.Table), string(s.Fence.Mode), strconv.Itoa(s.Passed), last, s.Fence.Lock,
+			quoteName(s.Fence.Table), string(s.Fence.Mode), strconv.Itoa(s.Passed), last, s.Fence.Lock,
 		}
 		if s.Missing != "" {
 			broken = append(broken, s.Fence.Table+": "+s.Missing)
@@ -233,7 +233,7 @@ func (c *guardStatusCmd) printFences(ctx context.Context, fences *sqlfence.Fence
 	case c.JSON:
 		err = printJSON(list)
 	case len(rows) == 0:
-		say("no table at %s has a fence", backend.Redact(c.Storage))
+		logf("no table at %s has a fence", backend.Redact(c.Storage))
 	default:
 		err = printTable(os.Stdout, "TABLE | MODE | PASSED | LAST | LOCK", rows)
 	}
@@ -256,15 +256,15 @@ func (c *guardStatusCmd) printWrites(ctx context.Context, fences *sqlfence.Fence
 		}
 		mark := "-"
 		if r.Token > 0 {
-			mark = fmt.Sprintf("%d, sealed %s before", r.Token, rough(r.Age))
+			mark = fmt.Sprintf("%d, sealed %s before", r.Token, humanize(r.Age))
 		}
-		rows[i] = []string{rough(r.Ago) + " ago", r.Kind, plain(r.Lock), mark, r.Who}
+		rows[i] = []string{humanize(r.Ago) + " ago", r.Kind, quoteName(r.Lock), mark, r.Who}
 	}
 	if c.JSON {
 		return printJSON(list)
 	}
 	if len(rows) == 0 {
-		say("no unfenced writes to %s were recorded", c.Table)
+		logf("no unfenced writes to %s were recorded", c.Table)
 		return nil
 	}
 	return printTable(os.Stdout, "WHEN | KIND | LOCK | MARK | WHO", rows)

@@ -46,8 +46,8 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// state returns an environment entry that selects a new embedded coordinator.
-func state(t *testing.T) string { return "XDG_STATE_HOME=" + t.TempDir() }
+// tempState returns an environment entry that selects a new embedded coordinator.
+func tempState(t *testing.T) string { return "XDG_STATE_HOME=" + t.TempDir() }
 
 func pitonCommand(env []string, args ...string) *exec.Cmd {
 	exe, err := os.Executable()
@@ -77,7 +77,7 @@ func start(t *testing.T, env []string, args ...string) *program {
 	}()
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill()
-		for _, pid := range p.living() {
+		for _, pid := range p.survivors() {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 		<-p.ended
@@ -85,8 +85,8 @@ func start(t *testing.T, env []string, args ...string) *program {
 	return p
 }
 
-// living returns the live processes of the command, wherever they are in the process tree.
-func (p *program) living() []int {
+// survivors returns the live processes of the command, wherever they are in the process tree.
+func (p *program) survivors() []int {
 	return grouptest.Survivors(p.mark, p.cmd.Process.Pid)
 }
 
@@ -96,9 +96,9 @@ const waitTimeout = 2 * time.Minute
 // waitTree waits until the command, a grouptest.Tree, has started all its processes.
 func (p *program) waitTree() {
 	p.t.Helper()
-	p.says(&p.stdout, "ready")
-	within(p.t, waitTimeout, func() error {
-		if n := len(p.living()); n < grouptest.TreeSize {
+	p.waitOutput(&p.stdout, "ready")
+	eventually(p.t, waitTimeout, func() error {
+		if n := len(p.survivors()); n < grouptest.TreeSize {
 			return fmt.Errorf("only %d processes run; stderr %q", n, p.stderr.String())
 		}
 		return nil
@@ -108,8 +108,8 @@ func (p *program) waitTree() {
 // waitGone waits up to d for all processes of the command to exit.
 func (p *program) waitGone(d time.Duration) {
 	p.t.Helper()
-	within(p.t, d, func() error {
-		if left := p.living(); len(left) > 0 {
+	eventually(p.t, d, func() error {
+		if left := p.survivors(); len(left) > 0 {
 			return fmt.Errorf("still alive after %v: %v", d, left)
 		}
 		return nil
@@ -123,9 +123,9 @@ func (p *program) signal(sig os.Signal) {
 	}
 }
 
-func (p *program) says(stream *buffer, text string) {
+func (p *program) waitOutput(stream *buffer, text string) {
 	p.t.Helper()
-	within(p.t, waitTimeout, func() error {
+	eventually(p.t, waitTimeout, func() error {
 		if !strings.Contains(stream.String(), text) {
 			return fmt.Errorf("%q not seen; stdout %q, stderr %q", text, p.stdout.String(), p.stderr.String())
 		}
@@ -133,7 +133,7 @@ func (p *program) says(stream *buffer, text string) {
 	})
 }
 
-func (p *program) exits(want int) {
+func (p *program) wantExit(want int) {
 	p.t.Helper()
 	select {
 	case <-p.ended:
@@ -145,8 +145,8 @@ func (p *program) exits(want int) {
 	}
 }
 
-// within polls check. It fails only on an error from a call that began after d had passed.
-func within(t *testing.T, d time.Duration, check func() error) {
+// eventually polls check. It fails only on an error from a call that began after d had passed.
+func eventually(t *testing.T, d time.Duration, check func() error) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -162,8 +162,8 @@ func within(t *testing.T, d time.Duration, check func() error) {
 	}
 }
 
-// stop suspends piton.
-func stop(t *testing.T, p *program) {
+// suspend suspends piton.
+func suspend(t *testing.T, p *program) {
 	t.Helper()
 	if err := process.Pause(p.cmd.Process.Pid); err != nil {
 		t.Fatal(err)

@@ -168,7 +168,7 @@ func (c *httpCmd) guardError(resp *http.Response) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &stale):
-		return c.exitf(exitRefused, "%v; nothing was applied", stale)
+		return c.exitf(exitRejected, "%v; nothing was applied", stale)
 	case errors.Is(err, piton.ErrNotSealed):
 		return c.exitf(exitUsage, "the service has not recorded the fence; pass its seal URL "+
 			"to piton run as --guard, or restart the job if it lost recent commits")

@@ -83,7 +83,7 @@ func (s *invoices) job(t *testing.T, script string) *program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := []string{state(t), "PITON=" + exe, "URL=" + s.URL, "PITON_AUTHORIZATION=Bearer s3cret"}
+	env := []string{tempState(t), "PITON=" + exe, "URL=" + s.URL, "PITON_AUTHORIZATION=Bearer s3cret"}
 	return start(t, env, "run", "--guard", s.URL+"/fence", "invoices/7", "--", "sh", "-c", script)
 }
 
@@ -95,7 +95,7 @@ func TestHTTPFromScript(t *testing.T) {
 		"$PITON" http GET $URL/invoices/7; echo
 		echo from stdin | "$PITON" http put $URL/invoices/7 -f -
 		"$PITON" http GET $URL/invoices/7`)
-	p.exits(0)
+	p.wantExit(0)
 	if got := p.stdout.String() + p.stderr.String(); got != "a,b\nfrom stdin\n" {
 		t.Errorf("output %q", got)
 	}
@@ -121,7 +121,7 @@ func TestHTTPExitCodes(t *testing.T) {
 		"http DELETE http://u:s3cret@[::1": {64, "", "is not an HTTP URL"},
 	} {
 		p := s.job(t, `exec "$PITON" `+script)
-		p.exits(want.code)
+		p.wantExit(want.code)
 		stderr := strings.ReplaceAll(p.stderr.String(), s.URL, "URL")
 		if p.stdout.String() != want.stdout || !strings.Contains(stderr, want.stderr) || strings.Count(stderr, "\n") != 1 || strings.Contains(stderr, "s3cret") {
 			t.Errorf("%s: stdout %q, stderr %q; want %q, %q", script, p.stdout.String(), stderr, want.stdout, want.stderr)
@@ -138,7 +138,7 @@ func TestHTTPStaleHolder(t *testing.T) {
 		echo ready
 		while [ ! -e go ]; do sleep 0.1; done
 		exec "$PITON" http PUT $URL/invoices/7 -d late`)
-	p.says(&p.stdout, "ready")
+	p.waitOutput(&p.stdout, "ready")
 	next := piton.Fence{Lock: "invoices/7", Token: 1 << 50, Holder: "next"}
 	if err := s.guard.Seal(t.Context(), next); err != nil {
 		t.Fatal(err)
@@ -146,7 +146,7 @@ func TestHTTPStaleHolder(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "go"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.exits(exitRefused)
+	p.wantExit(exitRejected)
 	if got := p.stderr.String(); !strings.Contains(got, `fence of "invoices/7" is stale: token 1, but the storage has recorded 1125899906842624; nothing was applied`) || strings.Count(got, "\n") != 1 {
 		t.Errorf("stderr %q", got)
 	}
@@ -182,8 +182,8 @@ func TestLongInvalidHTTPGuards(t *testing.T) {
 		"http:///fence":                            {64, "the host is missing"},
 		s.URL + "/old/7":                           {69, "is not from a SealHandler; check the URL"},
 	} {
-		p := start(t, []string{state(t)}, "run", "--guard", url, "l", "--", "echo", "never")
-		p.exits(want.code)
+		p := start(t, []string{tempState(t)}, "run", "--guard", url, "l", "--", "echo", "never")
+		p.wantExit(want.code)
 		if got := p.stderr.String(); p.stdout.String() != "" || strings.Count(got, "\n") != 1 || !strings.Contains(got, want.text) {
 			t.Errorf("%s: stdout %q, stderr %q; want %q", url, p.stdout.String(), got, want.text)
 		}

@@ -73,7 +73,7 @@ func (c *locksCmd) Run(ctx context.Context) error {
 		}
 		err = printJSON(all)
 	case len(held) == 0:
-		say("no locks are held at %s", b.Redacted)
+		logf("no locks are held at %s", b.Redacted)
 	default:
 		rows := make([][]string, len(held))
 		for i, h := range held {
@@ -91,19 +91,19 @@ func lockRow(b connect.Conn, h piton.Held) []string {
 	switch {
 	case h.Remaining <= 0:
 	case b.DoubleTTL:
-		ends = "up to " + rough(2*h.Remaining)
+		ends = "up to " + humanize(2*h.Remaining)
 	default:
-		ends = rough(h.Remaining)
+		ends = humanize(h.Remaining)
 	}
 	heartbeat := "-"
 	if h.HeartbeatAge > 0 {
-		heartbeat = rough(h.HeartbeatAge) + " ago"
+		heartbeat = humanize(h.HeartbeatAge) + " ago"
 	}
 	token := "-"
 	if h.Token > 0 {
 		token = strconv.FormatInt(int64(h.Token), 10)
 	}
-	return []string{plain(h.Lock), token, ends, heartbeat, plain(h.Owner)}
+	return []string{quoteName(h.Lock), token, ends, heartbeat, quoteName(h.Owner)}
 }
 
 // showTimeout limits the lookup. In a cluster, it may go to a node that has not responded yet.

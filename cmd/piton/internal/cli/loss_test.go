@@ -42,9 +42,9 @@ func startTree(t *testing.T, url, lock, tree string) *program {
 // is alive at that point, or after limit.
 func noOverlap(t *testing.T, holder, contender *program, limit time.Duration) {
 	t.Helper()
-	within(t, limit, func() error {
+	eventually(t, limit, func() error {
 		granted := strings.Contains(contender.stdout.String(), "granted")
-		left := holder.living()
+		left := holder.survivors()
 		if len(left) == 0 {
 			return nil
 		}
@@ -53,7 +53,7 @@ func noOverlap(t *testing.T, holder, contender *program, limit time.Duration) {
 		}
 		return fmt.Errorf("still alive after %v: %v", limit, left)
 	})
-	contender.says(&contender.stdout, "granted")
+	contender.waitOutput(&contender.stdout, "granted")
 }
 
 func TestLongWatcherStopsCommandOfSuspendedPiton(t *testing.T) {
@@ -62,12 +62,12 @@ func TestLongWatcherStopsCommandOfSuspendedPiton(t *testing.T) {
 	url := servertest.SharedRedis(t).URL()
 	holder := startTree(t, url, t.Name(), grouptest.Tree)
 	contender := start(t, nil, "run", "--coordinator", url, t.Name(), "--", "echo", "granted")
-	contender.says(&contender.stderr, "waiting for lock")
-	stop(t, holder)
+	contender.waitOutput(&contender.stderr, "waiting for lock")
+	suspend(t, holder)
 	noOverlap(t, holder, contender, lossTTL)
-	contender.exits(0)
+	contender.wantExit(0)
 	resume(t, holder)
-	holder.exits(exitLost)
+	holder.wantExit(exitLost)
 	if !strings.Contains(holder.stderr.String(), "the command was stopped") {
 		t.Fatalf("stderr %q", holder.stderr.String())
 	}
@@ -76,9 +76,9 @@ func TestLongWatcherStopsCommandOfSuspendedPiton(t *testing.T) {
 func TestLongResumedWatcherHonorsRenewals(t *testing.T) {
 	t.Parallel()
 	end := filepath.Join(t.TempDir(), "end")
-	p := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c",
+	p := start(t, []string{tempState(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c",
 		`trap "echo heard" USR1; echo "watched by $PPID"; while [ ! -e `+end+` ]; do sleep 0.1; done; exit 7`)
-	p.says(&p.stdout, "watched by ")
+	p.waitOutput(&p.stdout, "watched by ")
 	var watcher int
 	if _, err := fmt.Sscanf(p.stdout.String(), "watched by %d", &watcher); err != nil {
 		t.Fatal(err)
@@ -90,17 +90,17 @@ func TestLongResumedWatcherHonorsRenewals(t *testing.T) {
 	if err := errors.Join(syscall.Kill(watcher, syscall.SIGCONT), p.cmd.Process.Signal(syscall.SIGUSR1)); err != nil {
 		t.Fatal(err)
 	}
-	p.says(&p.stdout, "heard") // the watcher has caught up with its requests
+	p.waitOutput(&p.stdout, "heard") // the watcher has caught up with its requests
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.exits(7)
+	p.wantExit(7)
 }
 
 func TestLongPitonKillsCommandOfSuspendedWatcher(t *testing.T) {
 	t.Parallel()
-	p := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c", `trap "" TERM; echo "watched by $PPID"; sleep 602`)
-	p.says(&p.stdout, "watched by ")
+	p := start(t, []string{tempState(t)}, "run", "--ttl", lossTTL.String(), "l", "--", "sh", "-c", `trap "" TERM; echo "watched by $PPID"; sleep 602`)
+	p.waitOutput(&p.stdout, "watched by ")
 	var watcher int
 	if _, err := fmt.Sscanf(p.stdout.String(), "watched by %d", &watcher); err != nil {
 		t.Fatal(err)
@@ -108,17 +108,17 @@ func TestLongPitonKillsCommandOfSuspendedWatcher(t *testing.T) {
 	if err := errors.Join(process.Pause(watcher), p.cmd.Process.Signal(syscall.SIGTERM)); err != nil {
 		t.Fatal(err)
 	}
-	p.exits(128 + int(syscall.SIGKILL))
+	p.wantExit(128 + int(syscall.SIGKILL))
 }
 
 func TestLongBrokenLeaseStopsCommandAtNextRenewal(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	holder := start(t, env, "run", "--ttl", lossTTL.String(), "--stop-grace", "0s", "l", "--", "sh", "-c", `echo "token $PITON_TOKEN ready"; while :; do sleep 0.1; done`)
-	holder.says(&holder.stdout, "ready")
-	start(t, env, "break", "l", "--token", strings.Fields(holder.stdout.String())[1]).exits(0)
+	holder.waitOutput(&holder.stdout, "ready")
+	start(t, env, "break", "l", "--token", strings.Fields(holder.stdout.String())[1]).wantExit(0)
 	broken := time.Now()
-	holder.exits(exitLost)
+	holder.wantExit(exitLost)
 	if took := holder.endedAt.Sub(broken); took > lossTTL/3+slack {
 		t.Fatalf("the command ran for %v after its lease was broken; the next renewal was due within %v", took, lossTTL/3)
 	}
@@ -128,7 +128,7 @@ func TestLongBrokenLeaseStopsCommandAtNextRenewal(t *testing.T) {
 // heartbeat. The loss must still be reported.
 func TestLeaseBrokenBetweenHeartbeats(t *testing.T) {
 	t.Parallel()
-	testBreakBetweenHeartbeats(t, state(t))
+	testBreakBetweenHeartbeats(t, tempState(t))
 }
 
 func testBreakBetweenHeartbeats(t *testing.T, env ...string) {
@@ -137,18 +137,18 @@ func testBreakBetweenHeartbeats(t *testing.T, env ...string) {
 		end := filepath.Join(t.TempDir(), "end")
 		holder := start(t, env, "run", "--ttl", "1h", "unseen", "--", "sh", "-c",
 			`trap "echo terminating" TERM; echo $PITON_TOKEN; while [ ! -e `+end+` ]; do sleep 0.1; done`)
-		holder.says(&holder.stdout, "\n")
+		holder.waitOutput(&holder.stdout, "\n")
 		token := strings.TrimSpace(holder.stdout.String())
 		if stopping { // SIGTERM stops renewal
 			holder.signal(syscall.SIGTERM)
-			holder.says(&holder.stdout, "terminating")
+			holder.waitOutput(&holder.stdout, "terminating")
 		}
-		start(t, env, "break", "unseen", "--token", token).exits(0)
-		start(t, env, "run", "--wait", "1m", "unseen", "--", "true").exits(0)
+		start(t, env, "break", "unseen", "--token", token).wantExit(0)
+		start(t, env, "run", "--wait", "1m", "unseen", "--", "true").wantExit(0)
 		if err := os.WriteFile(end, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		holder.exits(exitLost)
+		holder.wantExit(exitLost)
 		want := "with token " + token + " of holder"
 		if s := holder.stderr.String(); !strings.Contains(s, want) || !strings.Contains(s, "is lost: no longer at the coordinator") || !strings.Contains(s, "; the command had already exited\n") {
 			t.Errorf("stopping %v: stderr %q", stopping, s)
@@ -158,27 +158,27 @@ func testBreakBetweenHeartbeats(t *testing.T, env ...string) {
 
 func TestLeftoversDieBeforeRelease(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	end := filepath.Join(t.TempDir(), "end")
 	holder := start(t, env, "run", "--ttl", "1h", "--stop-grace", "1s", "l", "--", "sh", "-c",
 		`trap "" TERM; (`+grouptest.Detach+` sleep 603 &); sleep 604 & echo ready; while [ ! -e `+end+` ]; do sleep 0.1; done; exit 5`)
-	holder.says(&holder.stdout, "ready")
+	holder.waitOutput(&holder.stdout, "ready")
 	contender := start(t, env, "run", "l", "--", "echo", "granted")
-	contender.says(&contender.stderr, "waiting for lock")
+	contender.waitOutput(&contender.stderr, "waiting for lock")
 	if err := os.WriteFile(end, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	noOverlap(t, holder, contender, waitTimeout)
-	holder.exits(5)
-	contender.exits(0)
+	holder.wantExit(5)
+	contender.wantExit(0)
 }
 
 func TestGuardIsSealedBeforeTheCommandRuns(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	p := start(t, env, "run", "--guard", url, "l", "--", "sh", "-c", "echo $PITON_TOKEN")
-	p.exits(0)
+	p.wantExit(0)
 	mark := markOf(t, url, "l")
 	if want := fmt.Sprintf("%d\n", mark.Token); p.stdout.String() != want {
 		t.Fatalf("the command had token %q, the storage has %q", p.stdout.String(), want)
@@ -197,15 +197,15 @@ func TestStorageRejectsFence(t *testing.T) {
 	if err := guard.Seal(context.Background(), piton.Fence{Lock: "l", Token: piton.MaxToken, Holder: "somebody"}); err != nil {
 		t.Fatal(err)
 	}
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	p := start(t, env, "run", "--guard", url, "l", "--", "echo", "never")
-	p.exits(exitRefused)
+	p.wantExit(exitRejected)
 	if p.stdout.String() != "" || !strings.Contains(p.stderr.String(), "stale") {
 		t.Fatalf("stdout %q, stderr %q", p.stdout.String(), p.stderr.String())
 	}
 	// The lock was released.
 	q := start(t, env, "show", "l")
-	q.exits(0)
+	q.wantExit(0)
 	if !strings.Contains(q.stdout.String(), "is free") {
 		t.Fatalf("stdout %q", q.stdout.String())
 	}
@@ -224,8 +224,8 @@ func TestStorageAheadIsRepaired(t *testing.T) {
 	if err := guard.Seal(context.Background(), piton.Fence{Lock: "l", Token: ahead, Holder: "somebody"}); err != nil {
 		t.Fatal(err)
 	}
-	p := start(t, []string{state(t)}, "run", "--guard", url, "l", "--", "sh", "-c", fmt.Sprintf("test $PITON_TOKEN -gt %d", ahead))
-	p.exits(0)
+	p := start(t, []string{tempState(t)}, "run", "--guard", url, "l", "--", "sh", "-c", fmt.Sprintf("test $PITON_TOKEN -gt %d", ahead))
+	p.wantExit(0)
 }
 
 // newDatabase makes an empty SQLite database and returns its URL.

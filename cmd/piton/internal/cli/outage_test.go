@@ -28,12 +28,12 @@ func TestLongPartitionStopsCommandBeforeNextHolder(t *testing.T) {
 	proxy := faultproxy.Start(t, redis.Addr())
 	holder := startTree(t, "redis://"+proxy.Addr(), "cut off", grouptest.Tree)
 	contender := start(t, nil, "run", "--coordinator", redis.URL(), "cut off", "--", "echo", "granted")
-	contender.says(&contender.stderr, "waiting for lock")
+	contender.waitOutput(&contender.stderr, "waiting for lock")
 	wantRenewed(t, holder)
 	proxy.Cut()
 	noOverlap(t, holder, contender, lossTTL)
-	contender.exits(0)
-	holder.exits(exitLost)
+	contender.wantExit(0)
+	holder.wantExit(exitLost)
 	if s := holder.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "the command was stopped") {
 		t.Fatalf("stderr %q", s)
 	}
@@ -48,8 +48,8 @@ func TestLongFrozenCoordinatorStopsCommand(t *testing.T) {
 	redis.Pause(t)
 	holder.waitGone(lossTTL + slack)
 	redis.Resume(t)
-	holder.exits(exitLost)
-	start(t, nil, "run", "--wait", "1m", "--coordinator", redis.URL(), "l", "--", "true").exits(0)
+	holder.wantExit(exitLost)
+	start(t, nil, "run", "--wait", "1m", "--coordinator", redis.URL(), "l", "--", "true").wantExit(0)
 }
 
 func TestLongLossIsReportedBeforeRelease(t *testing.T) {
@@ -57,7 +57,7 @@ func TestLongLossIsReportedBeforeRelease(t *testing.T) {
 	redis := servertest.SharedRedis(t)
 	proxy := faultproxy.Start(t, redis.Addr())
 	holder := start(t, nil, "run", "--ttl", lossTTL.String(), "--coordinator", "redis://"+proxy.Addr(), "said", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
-	holder.says(&holder.stdout, "\n")
+	holder.waitOutput(&holder.stdout, "\n")
 	paused, once := make(chan struct{}), sync.Once{}
 	proxy.OnData(func(dir faultproxy.Direction, data []byte) {
 		if dir == faultproxy.ToServer && bytes.Contains(data, []byte(":queue")) { // the release names the queue, renewals do not
@@ -69,22 +69,22 @@ func TestLongLossIsReportedBeforeRelease(t *testing.T) {
 			})
 		}
 	})
-	start(t, nil, "break", "said", "--coordinator", redis.URL(), "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
+	start(t, nil, "break", "said", "--coordinator", redis.URL(), "--token", strings.TrimSpace(holder.stdout.String())).wantExit(0)
 	select {
 	case <-paused:
 	case <-time.After(waitTimeout):
 		t.Error("no release")
 	}
-	holder.says(&holder.stderr, "; the command was stopped\n")
+	holder.waitOutput(&holder.stderr, "; the command was stopped\n")
 	resume(t, holder)
-	holder.exits(exitLost)
+	holder.wantExit(exitLost)
 }
 
 // wantRenewed checks that the holder's process tree outlives the initial lease.
 func wantRenewed(t *testing.T, holder *program) {
 	t.Helper()
 	<-time.After(lossTTL)
-	if n := len(holder.living()); n < grouptest.TreeSize {
+	if n := len(holder.survivors()); n < grouptest.TreeSize {
 		t.Fatalf("only %d processes run; stderr %q", n, holder.stderr.String())
 	}
 }
@@ -96,7 +96,7 @@ func TestLongCoordinatorUnresponsiveAtStart(t *testing.T) {
 	proxy.Cut()
 	for _, wait := range []string{"--no-wait", "--wait=1s", "--wait=1h"} {
 		p := start(t, nil, "run", "--coordinator", "redis://"+proxy.Addr(), wait, "silent", "--", "echo", "never")
-		defer p.exits(exitUnavailable)
+		defer p.wantExit(exitUnavailable)
 		defer func() {
 			<-p.ended
 			if p.stdout.String() != "" || strings.Count(p.stderr.String(), "\n") != 1 || !strings.Contains(p.stderr.String(), "is unreachable") {
@@ -111,11 +111,11 @@ func TestLongWaitTimesOutDuringOutage(t *testing.T) {
 	redis := servertest.SharedRedis(t)
 	proxy := faultproxy.Start(t, redis.Addr())
 	holder := start(t, nil, "run", "--coordinator", redis.URL(), "falls silent", "--", "sh", "-c", "echo ready; exec sleep 600")
-	holder.says(&holder.stdout, "ready")
+	holder.waitOutput(&holder.stdout, "ready")
 	waiter := start(t, nil, "run", "--ttl", "30s", "--wait", "10s", "--coordinator", "redis://"+proxy.Addr(), "falls silent", "--", "echo", "never")
-	waiter.says(&waiter.stderr, "waiting for lock")
+	waiter.waitOutput(&waiter.stderr, "waiting for lock")
 	proxy.Cut()
-	waiter.exits(exitUnavailable)
+	waiter.wantExit(exitUnavailable)
 	if s := waiter.stderr.String(); waiter.stdout.String() != "" || strings.Count(s, "\n") != 2 || !strings.Contains(s, "gave up after 10s") {
 		t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), s)
 	}
@@ -126,14 +126,14 @@ func TestLongWaitSurvivesOutage(t *testing.T) {
 	redis := servertest.SharedRedis(t)
 	proxy := faultproxy.Start(t, redis.Addr())
 	holder := start(t, nil, "run", "--ttl", lossTTL.String(), "--coordinator", redis.URL(), "outlasts", "--", "sh", "-c", "echo ready; exec sleep 600")
-	holder.says(&holder.stdout, "ready")
+	holder.waitOutput(&holder.stdout, "ready")
 	waiter := start(t, nil, "run", "--ttl", lossTTL.String(), "--coordinator", "redis://"+proxy.Addr(), "outlasts", "--", "echo", "served")
-	waiter.says(&waiter.stderr, "waiting for lock")
+	waiter.waitOutput(&waiter.stderr, "waiting for lock")
 	proxy.Cut() // the waiter notices at its next poll
-	waiter.says(&waiter.stderr, "is temporarily unavailable")
+	waiter.waitOutput(&waiter.stderr, "is temporarily unavailable")
 	proxy.Heal()
 	holder.signal(syscall.SIGINT)
-	waiter.exits(0)
+	waiter.wantExit(0)
 	if got := waiter.stdout.String(); got != "served\n" {
 		t.Errorf("stdout %q, stderr %q", got, waiter.stderr.String())
 	}
@@ -154,7 +154,7 @@ func TestInterruptWhileConnecting(t *testing.T) {
 	defer c.Close()
 	began := time.Now()
 	p.signal(syscall.SIGINT)
-	p.exits(exitSignal + int(syscall.SIGINT))
+	p.wantExit(exitSignal + int(syscall.SIGINT))
 	if took := p.endedAt.Sub(began); took > beforeTimeout {
 		t.Errorf("it ended %v after the signal", took)
 	}
@@ -179,7 +179,7 @@ func TestLongReleaseTimesOut(t *testing.T) {
 			server := servertest.StartRedis(t)
 			end := filepath.Join(t.TempDir(), "end")
 			p := start(t, nil, "run", "--coordinator", server.URL(), "--at-least", c.atLeast, "l", "--", "sh", "-c", "echo ready; while [ ! -e "+end+" ]; do sleep 0.1; done; exit 7")
-			p.says(&p.stdout, "ready")
+			p.waitOutput(&p.stdout, "ready")
 			server.Pause(t)
 			if err := os.WriteFile(end, nil, 0o600); err != nil {
 				t.Fatal(err)
@@ -196,7 +196,7 @@ func TestLongReleaseTimesOut(t *testing.T) {
 				case <-ticker.C:
 				}
 			}
-			p.exits(7)
+			p.wantExit(7)
 			if took := p.endedAt.Sub(began); took > c.atMost {
 				t.Errorf("it ended %v later; want %v at most", took, c.atMost)
 			}
@@ -212,13 +212,13 @@ func TestInterruptWhileWaitingOnFrozenServer(t *testing.T) {
 	t.Parallel()
 	server := servertest.StartRedis(t)
 	holder := start(t, nil, "run", "--coordinator", server.URL(), "l", "--", "sh", "-c", "echo ready; exec sleep 600")
-	holder.says(&holder.stdout, "ready")
+	holder.waitOutput(&holder.stdout, "ready")
 	waiter := start(t, nil, "run", "--coordinator", server.URL(), "l", "--", "echo", "never")
-	waiter.says(&waiter.stderr, "waiting for lock")
+	waiter.waitOutput(&waiter.stderr, "waiting for lock")
 	server.Pause(t)
 	began := time.Now()
 	waiter.signal(syscall.SIGINT)
-	waiter.exits(exitSignal + int(syscall.SIGINT))
+	waiter.wantExit(exitSignal + int(syscall.SIGINT))
 	if took := waiter.endedAt.Sub(began); took > beforeTimeout {
 		t.Errorf("it ended %v after the signal", took)
 	}

@@ -25,8 +25,8 @@ import (
 // oneLine joins the lines of a driver error and drops repeated prefixes.
 var oneLine = strings.NewReplacer(":\n", ": ", "\n", "; ", ": piton: ", ": ")
 
-// say prints a one-line diagnostic to stderr.
-func say(format string, args ...any) {
+// logf prints a one-line diagnostic to stderr.
+func logf(format string, args ...any) {
 	text := oneLine.Replace(strings.TrimPrefix(fmt.Sprintf(format, args...), "piton: "))
 	fmt.Fprintln(os.Stderr, "piton: "+strings.Join(strings.Fields(text), " "))
 }
@@ -47,8 +47,8 @@ func printTable(out io.Writer, header string, rows [][]string) error {
 	return w.Flush()
 }
 
-// plain quotes s if it would be ambiguous in a table, and returns "-" if it is empty.
-func plain(s string) string {
+// quoteName quotes s if it would be ambiguous in a table, and returns "-" if it is empty.
+func quoteName(s string) string {
 	if s == "" {
 		return "-"
 	}
@@ -61,8 +61,8 @@ func plain(s string) string {
 	return s
 }
 
-// rough rounds d for display.
-func rough(d time.Duration) string {
+// humanize rounds d for display.
+func humanize(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return d.Round(time.Millisecond).String()
@@ -82,7 +82,7 @@ func describeHolder(owner string, token piton.Token, remaining time.Duration) st
 		s += fmt.Sprintf(" with token %d", token)
 	}
 	if remaining > 0 {
-		s += fmt.Sprintf(", expires in %s unless renewed", rough(remaining))
+		s += fmt.Sprintf(", expires in %s unless renewed", humanize(remaining))
 	}
 	return s
 }
@@ -92,5 +92,5 @@ func describeHeartbeat(h piton.Held) string {
 	if h.HeartbeatAge <= 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (last heartbeat %s ago)", rough(h.HeartbeatAge))
+	return fmt.Sprintf(" (last heartbeat %s ago)", humanize(h.HeartbeatAge))
 }

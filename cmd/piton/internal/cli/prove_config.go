@@ -71,7 +71,7 @@ func (c *proveCmd) applyFaultFlags(config *lab.Config) (err error) {
 	}
 	config.Workload, config.Workers, config.Duration = lab.Workload(c.Workload), c.Workers, c.Duration
 	config.Seed = cmp.Or(c.Seed, 1+rand.Uint64N(1_000_000))
-	config.Progress = func(line string) { say("%s", line) }
+	config.Progress = func(line string) { logf("%s", line) }
 	if config.Protections, err = c.protections(); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func TestLongProveInterrupted(t *testing.T) {
 	t.Parallel()
 	expectProveCleansUp(t, endlessFaults, func(p *program) {
 		_ = p.cmd.Process.Signal(syscall.SIGINT)
-		p.exits(exitSignal + int(syscall.SIGINT))
+		p.wantExit(exitSignal + int(syscall.SIGINT))
 		if s := p.stdout.String(); !strings.Contains(s, "\nverdict: ") || !strings.Contains(p.stderr.String(), "interrupted") {
 			t.Errorf("no verdict: stdout %q, stderr %q", s, p.stderr.String())
 		}
@@ -38,19 +38,19 @@ func expectProveCleansUp(t *testing.T, args []string, stop func(*program)) {
 	env := []string{"TMPDIR=" + dir}
 	prove := []string{"prove", "--servers", "--coordinator", "redis", "--storage", "sqlite"}
 	p := start(t, env, append(prove, args...)...)
-	within(t, 2*time.Minute, p.findPausedWorker)
+	eventually(t, 2*time.Minute, p.findPausedWorker)
 	if len(processesIn(t, dir)) == 0 {
 		t.Error("no server is running in the directory")
 	}
 	stop(p)
 	<-p.ended
-	within(t, time.Minute, func() error {
-		if left := append(processesIn(t, dir), p.living()...); len(left) > 0 {
+	eventually(t, time.Minute, func() error {
+		if left := append(processesIn(t, dir), p.survivors()...); len(left) > 0 {
 			return fmt.Errorf("processes %v are left", left)
 		}
 		return nil
 	})
-	start(t, env, append(prove, "--faults", "flush")...).exits(0)
+	start(t, env, append(prove, "--faults", "flush")...).wantExit(0)
 	for _, pattern := range []string{"piton-prove-*/run-*", "piton-prove-at-*"} {
 		if left, err := filepath.Glob(filepath.Join(dir, pattern)); err != nil || len(left) > 0 {
 			t.Errorf("left: %v %v", left, err)
@@ -69,9 +69,9 @@ func TestLongProveServerDies(t *testing.T) {
 			t.Parallel()
 			redis := servertest.StartRedis(t)
 			p := start(t, []string{"TMPDIR=" + t.TempDir()}, append([]string{"prove", "--coordinator", redis.URL()}, args...)...)
-			within(t, time.Minute, p.findPausedWorker)
+			eventually(t, time.Minute, p.findPausedWorker)
 			redis.Kill(t)
-			p.exits(exitUnavailable)
+			p.wantExit(exitUnavailable)
 			stderr := p.stderr.String()
 			if s := p.stdout.String(); !strings.Contains(s, "\nverdict: unknown - ") || !strings.Contains(stderr, "the next run on this machine removes them") {
 				t.Errorf("stdout %q, stderr %q", s, stderr)
@@ -87,7 +87,7 @@ func TestLongProveServerDies(t *testing.T) {
 
 // findPausedWorker returns an error unless one of the workers is paused.
 func (p *program) findPausedWorker() error {
-	for _, pid := range p.living() {
+	for _, pid := range p.survivors() {
 		if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && strings.Contains(string(stat), ") T ") {
 			return nil
 		}

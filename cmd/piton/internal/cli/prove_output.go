@@ -54,12 +54,12 @@ func runSoak(ctx context.Context, config lab.Config, d time.Duration) error {
 		replay := replayCommand(c, "random", path)
 		for _, r := range report.Results {
 			if r.Failure() == "" {
-				say("%s and %s, seed %d: all guarantees held", c.Coordinator, c.Storage, c.Seed)
+				logf("%s and %s, seed %d: all guarantees held", c.Coordinator, c.Storage, c.Seed)
 				continue
 			}
-			say("%s; replay: %s", r.Failure(), replay)
+			logf("%s; replay: %s", r.Failure(), replay)
 			if err := saveProof(report, path, replay); err != nil {
-				say("%v", err)
+				logf("%v", err)
 			}
 		}
 	})

@@ -53,7 +53,7 @@ func exitCodeTable() string {
 		exitUnknown:      "A write may have been applied. Check the data before retrying.",
 		exitHeld:         "Another holder has the lock.",
 		exitLost:         "The lease was lost while the command ran.",
-		exitRefused:      "Storage rejected the fence: there is a newer holder.",
+		exitRejected:     "Storage rejected the fence: there is a newer holder.",
 		exitNotRunnable:  "The command cannot be executed.",
 		exitNotFound:     "The command was not found.",
 	}

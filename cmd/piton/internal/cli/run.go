@@ -58,7 +58,7 @@ func (c *runCmd) AfterApply(parsed *kong.Context) error {
 func (c *runCmd) validate() error {
 	switch {
 	case len(c.Command) == 0 || c.Command[0] == "":
-		return usagef("missing command; use piton run %s -- COMMAND [ARG...]", plain(c.Lock))
+		return usagef("missing command; use piton run %s -- COMMAND [ARG...]", quoteName(c.Lock))
 	case c.TTL <= 0:
 		return usagef("--ttl %v is not positive; try --ttl 30s", c.TTL)
 	case c.Wait != nil && *c.Wait <= 0:

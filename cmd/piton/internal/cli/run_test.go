@@ -26,18 +26,18 @@ func TestSignalsAreForwarded(t *testing.T) {
 		t.Run(s.String(), func(t *testing.T) {
 			t.Parallel()
 			// The signal goes to the process group, so the grandchild gets it too.
-			p := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", fmt.Sprintf(
+			p := start(t, []string{tempState(t)}, "run", "l", "--", "sh", "-c", fmt.Sprintf(
 				`trap 'echo child; exit 9' %d; sh -c 'trap "echo grandchild; exit" %d; echo ready; while :; do sleep 0.1; done'; sleep 5`, s, s))
-			p.says(&p.stdout, "ready")
+			p.waitOutput(&p.stdout, "ready")
 			p.signal(s)
-			p.exits(9)
+			p.wantExit(9)
 			if out := p.stdout.String(); !strings.Contains(out, "grandchild") || !strings.Contains(out, "child\n") {
 				t.Fatalf("stdout %q", out)
 			}
-			q := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", "echo ready; while :; do sleep 0.1; done")
-			q.says(&q.stdout, "ready")
+			q := start(t, []string{tempState(t)}, "run", "l", "--", "sh", "-c", "echo ready; while :; do sleep 0.1; done")
+			q.waitOutput(&q.stdout, "ready")
 			q.signal(s)
-			q.exits(128 + int(s))
+			q.wantExit(128 + int(s))
 		})
 	}
 }
@@ -46,7 +46,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 func TestLongTermStopsRenewal(t *testing.T) {
 	t.Parallel()
 	const ttl = 12 * time.Second
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	began := time.Now()
 	p := start(t, env, "run", "--ttl", ttl.String(), "l", "--", "sh", "-c", grouptest.StubbornTree)
 	p.waitTree()
@@ -55,58 +55,58 @@ func TestLongTermStopsRenewal(t *testing.T) {
 	if took := time.Since(began); took < ttl*2/3 {
 		t.Errorf("killed after %v; want it to get the rest of a lease of %v", took, ttl)
 	}
-	p.exits(137)
+	p.wantExit(137)
 	if s := p.stderr.String(); s != "piton: killed the command: it did not exit before the lease on \"l\" ran out\n" {
 		t.Errorf("stderr %q", s)
 	}
-	start(t, env, "run", "--no-wait", "l", "--", "true").exits(0)
+	start(t, env, "run", "--no-wait", "l", "--", "true").wantExit(0)
 }
 
 func TestSecondTermKillsAfterGrace(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	const stubborn = `trap "echo terminating" TERM; echo ready; while :; do sleep 0.05; done`
 	p := start(t, env, "run", "--ttl", "1h", "--stop-grace", "300ms", "l", "--", "sh", "-c", stubborn)
-	p.says(&p.stdout, "ready")
+	p.waitOutput(&p.stdout, "ready")
 	p.signal(syscall.SIGTERM)
-	p.says(&p.stdout, "terminating") // two pending signals would be merged
+	p.waitOutput(&p.stdout, "terminating") // two pending signals would be merged
 	signaled := time.Now()
 	p.signal(syscall.SIGTERM)
-	p.exits(137)
+	p.wantExit(137)
 	if took := time.Since(signaled); took < 300*time.Millisecond || took > 30*time.Second {
 		t.Errorf("it took %v; want a little more than the grace of 300ms", took)
 	}
-	start(t, env, "run", "--no-wait", "l", "--", "true").exits(0)
+	start(t, env, "run", "--no-wait", "l", "--", "true").wantExit(0)
 }
 
 func TestInterruptWhileWaiting(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	holder := start(t, env, "run", "l", "--", "sh", "-c", "echo ready; while [ ! -e "+filepath.Join(t.TempDir(), "go")+" ]; do sleep 0.1; done")
-	holder.says(&holder.stdout, "ready")
+	holder.waitOutput(&holder.stdout, "ready")
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		waiter := start(t, env, "run", "l", "--", "echo", "never")
-		waiter.says(&waiter.stderr, "waiting for lock")
+		waiter.waitOutput(&waiter.stderr, "waiting for lock")
 		waiter.signal(s)
-		waiter.exits(128 + int(s))
+		waiter.wantExit(128 + int(s))
 		if waiter.stdout.String() != "" || strings.Count(waiter.stderr.String(), "\n") != 1 {
 			t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), waiter.stderr.String())
 		}
-		if left := waiter.living(); len(left) > 0 {
+		if left := waiter.survivors(); len(left) > 0 {
 			t.Fatalf("left over: %v", left)
 		}
 	}
 	holder.signal(syscall.SIGTERM)
-	holder.exits(143)
+	holder.wantExit(143)
 	// The interrupted waiters do not delay the next holder.
 	next := start(t, env, "run", "--no-wait", "l", "--", "true")
-	next.exits(0)
+	next.wantExit(0)
 }
 
 func TestStreamsPassThrough(t *testing.T) {
 	t.Parallel()
 	const size = 8 << 20
-	cmd := pitonCommand([]string{state(t)}, "run", "l", "--", "cat")
+	cmd := pitonCommand([]string{tempState(t)}, "run", "l", "--", "cat")
 	source := rand.NewChaCha8([32]byte{1})
 	sent, received := sha256.New(), sha256.New()
 	cmd.Stdin = io.TeeReader(io.LimitReader(source, size), sent)
@@ -128,7 +128,7 @@ func TestStreamsPassThrough(t *testing.T) {
 
 func TestCommandCanCloseStdout(t *testing.T) {
 	t.Parallel()
-	reader := pitonCommand([]string{state(t)}, "run", "l", "--", "sh", "-c", "exec >&-; echo closed >&2; while :; do sleep 0.1; done")
+	reader := pitonCommand([]string{tempState(t)}, "run", "l", "--", "sh", "-c", "exec >&-; echo closed >&2; while :; do sleep 0.1; done")
 	out, err := reader.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -155,7 +155,7 @@ func TestCommandCanCloseStdout(t *testing.T) {
 
 func TestCommandDiesWithPiton(t *testing.T) {
 	t.Parallel()
-	p := start(t, []string{state(t)}, "run", "l", "--", "sh", "-c", grouptest.StubbornTree)
+	p := start(t, []string{tempState(t)}, "run", "l", "--", "sh", "-c", grouptest.StubbornTree)
 	p.waitTree()
 	p.signal(syscall.SIGKILL)
 	p.waitGone(slack) // long before the lease ends
@@ -170,7 +170,7 @@ func TestPasswordIsHiddenFromProcessList(t *testing.T) {
 	}
 	defer l.Close()
 	p := start(t, nil, "run", "--coordinator", "redis://u:s3cret@"+l.Addr().String(), "l", "--", "env")
-	within(t, waitTimeout, func() error {
+	eventually(t, waitTimeout, func() error {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.cmd.Process.Pid))
 		if err != nil {
 			return err
@@ -180,7 +180,7 @@ func TestPasswordIsHiddenFromProcessList(t *testing.T) {
 		}
 		return nil
 	})
-	p.exits(69)
+	p.wantExit(69)
 	if strings.Contains(p.stderr.String(), "s3cret") || !strings.Contains(p.stderr.String(), "accepts connections, but answers nothing") {
 		t.Fatalf("stderr %q", p.stderr.String())
 	}
@@ -189,19 +189,19 @@ func TestPasswordIsHiddenFromProcessList(t *testing.T) {
 // Three machines start the same short job at slightly different times.
 func TestAtLeastRunsShortJobOnce(t *testing.T) {
 	t.Parallel()
-	env := []string{state(t)}
+	env := []string{tempState(t)}
 	job := []string{"run", "--no-wait", "--at-least", "1h", "job", "--", "sh", "-c", "echo $$; exit 3"}
 	began := time.Now()
 	first := start(t, env, job...)
-	first.says(&first.stdout, "\n")
-	within(t, waitTimeout, func() error {
+	first.waitOutput(&first.stdout, "\n")
+	eventually(t, waitTimeout, func() error {
 		if _, err := os.Stat("/proc/" + strings.TrimSpace(first.stdout.String())); err == nil {
 			return fmt.Errorf("the job runs")
 		}
 		return nil
 	})
 	for range 2 {
-		start(t, env, job...).exits(exitHeld)
+		start(t, env, job...).wantExit(exitHeld)
 	}
 	select {
 	case <-first.ended:
@@ -209,15 +209,15 @@ func TestAtLeastRunsShortJobOnce(t *testing.T) {
 	default:
 	}
 	first.signal(syscall.SIGTERM) // the machine shuts down
-	first.exits(3)
-	start(t, env, "run", "--no-wait", "job", "--", "true").exits(0)
+	first.wantExit(3)
+	start(t, env, "run", "--no-wait", "job", "--", "true").wantExit(0)
 
 	began = time.Now()
-	start(t, env, "run", "--at-least", "1s", "job", "--", "true").exits(0)
+	start(t, env, "run", "--at-least", "1s", "job", "--", "true").wantExit(0)
 	if took := time.Since(began); took < time.Second {
 		t.Errorf("the lock was kept for %v; want at least a second", took)
 	}
-	start(t, env, "run", "--at-least", "-1s", "job", "--", "true").exits(exitUsage)
+	start(t, env, "run", "--at-least", "-1s", "job", "--", "true").wantExit(exitUsage)
 }
 
 // The command and its arguments need not be UTF-8.
@@ -231,7 +231,7 @@ func TestArgumentsAreBytes(t *testing.T) {
 	if err := os.WriteFile(program, []byte("#!/bin/sh\nprintf '%s' \"$@\"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	out, err := pitonCommand([]string{state(t)}, "run", "l", "--", program, "\xff\xfe--", "é").Output()
+	out, err := pitonCommand([]string{tempState(t)}, "run", "l", "--", program, "\xff\xfe--", "é").Output()
 	if want := "\xff\xfe--é"; err != nil || string(out) != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
@@ -239,7 +239,7 @@ func TestArgumentsAreBytes(t *testing.T) {
 
 func TestLockNameMustBeUTF8(t *testing.T) {
 	t.Parallel()
-	cmd := pitonCommand([]string{state(t)}, "run", "bad\xff", "--", "echo", "ran")
+	cmd := pitonCommand([]string{tempState(t)}, "run", "bad\xff", "--", "echo", "ran")
 	out, err := cmd.CombinedOutput()
 	if err == nil || cmd.ProcessState.ExitCode() != 64 || !strings.Contains(string(out), "not valid UTF-8") || strings.Contains(string(out), "ran\n") {
 		t.Errorf("code %d, %q", cmd.ProcessState.ExitCode(), out)

@@ -100,7 +100,7 @@ func (s *runSession) connect(ctx context.Context) (err error) {
 	}
 	s.supervisor.OnClose(func(context.Context) error { return s.backend.Close() })
 	if s.backend.Local {
-		say("coordinator memory: does not exclude other processes; use it only for experiments")
+		logf("coordinator memory: does not exclude other processes; use it only for experiments")
 	}
 	var guards []piton.Guard
 	for _, url := range s.Guard {
@@ -132,7 +132,7 @@ func (s *runSession) acquire(ctx context.Context) (err error) {
 	policy := supervise.WaitPolicy{
 		IsTransient: connect.IsConnectionError,
 		OnOutage: func(err error) {
-			say("waiting for lock %q: coordinator %s is temporarily unavailable: %s",
+			logf("waiting for lock %q: coordinator %s is temporarily unavailable: %s",
 				s.Lock, s.backend.Redacted, s.scrub(err))
 		},
 	}
@@ -170,7 +170,7 @@ func (s *runSession) acquireError(err error) error {
 	var held *piton.HeldError
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		return exitf(exitRefused, "%s", s.scrub(err))
+		return exitf(exitRejected, "%s", s.scrub(err))
 	case errors.As(err, &held):
 		return exitf(exitHeld, "lock %q is held %s",
 			s.Lock, describeHolder(held.Owner, held.Token, held.Remaining))
@@ -202,7 +202,7 @@ func (s *runSession) printWaiting(e piton.Event) {
 	if err == nil && outer.Lock == held.Lock && outer.Token == held.Token {
 		holder += "; deadlock: the holder is the enclosing piton run, so use a different lock"
 	}
-	say("waiting for lock %q, held %s", s.Lock, holder)
+	logf("waiting for lock %q, held %s", s.Lock, holder)
 }
 
 // finish releases the lock and returns the exit code for r.
@@ -211,7 +211,7 @@ func (s *runSession) finish(r supervise.Result) error {
 	lost := !shutdownTimedOut && (r.Overdue || errors.Is(r.LeaseErr, piton.ErrLost))
 	// Report before releasing, which may hang.
 	if shutdownTimedOut {
-		say("killed the command: it did not exit before the lease on %q ran out", s.Lock)
+		logf("killed the command: it did not exit before the lease on %q ran out", s.Lock)
 	} else if lost {
 		s.printLoss(r.LeaseErr)
 	}
@@ -228,8 +228,8 @@ func (s *runSession) finish(r supervise.Result) error {
 	case r.Err != nil:
 		return exitf(killed, "%v", r.Err)
 	case releaseErr != nil:
-		say("lock %q was not released and expires within %s: %s",
-			s.Lock, rough(s.TTL), s.scrub(releaseErr))
+		logf("lock %q was not released and expires within %s: %s",
+			s.Lock, humanize(s.TTL), s.scrub(releaseErr))
 	}
 	if r.Status.Signaled() {
 		return exitCode(exitSignal + int(r.Status.Signal()))
@@ -241,11 +241,11 @@ func (s *runSession) finish(r supervise.Result) error {
 func (s *runSession) printLoss(leaseErr error) {
 	lost, ok := errors.AsType[*piton.LostError](leaseErr)
 	if !ok {
-		say("lease on %q with token %d could not be renewed in time; the command was stopped",
+		logf("lease on %q with token %d could not be renewed in time; the command was stopped",
 			s.Lock, s.lease.Token())
 		return
 	}
-	say("%s; the command was stopped", s.scrub(leaseErr))
+	logf("%s; the command was stopped", s.scrub(leaseErr))
 	if lost.Reason == piton.ReasonMissing || lost.Reason == piton.ReasonTaken {
 		warnAbout(s.backend, s.backend.KnownBugs) // a known server bug may be the cause
 	}
@@ -258,7 +258,7 @@ func (c *runCmd) scrub(err error) string {
 
 // execError reports a command that could not be started, with the exit codes that shells use.
 func (c *runCmd) execError(err error) error {
-	name := plain(c.Command[0])
+	name := quoteName(c.Command[0])
 	switch {
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ENOTDIR):
 		return exitf(exitNotFound, "%s: command not found", name)

@@ -77,9 +77,9 @@ func startRedlock(t *testing.T, n int) (url string, servers []*servertest.Redis)
 
 func locksOnServer(t *testing.T, url string) {
 	log := filepath.Join(t.TempDir(), "breaks")
-	env := []string{"PITON_COORDINATOR=" + url, "PITON_BREAK_LOG=" + log, state(t)}
+	env := []string{"PITON_COORDINATOR=" + url, "PITON_BREAK_LOG=" + log, tempState(t)}
 	holder := start(t, env, "run", "--ttl", lossTTL.String(), "--owner", "me", "night shift/7", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
-	holder.says(&holder.stdout, "\n")
+	holder.waitOutput(&holder.stdout, "\n")
 	token := strings.TrimSpace(holder.stdout.String())
 	piton := func(wantCode int, wantText string, args ...string) {
 		t.Helper()
@@ -128,7 +128,7 @@ func locksOnServer(t *testing.T, url string) {
 		t.Errorf("in the log: %s", got)
 	}
 	piton(0, "", "run", "--wait", "1m", "night shift/7", "--", "sh", "-c", "test $PITON_TOKEN -gt "+token)
-	holder.exits(exitLost) // at its next heartbeat
+	holder.wantExit(exitLost) // at its next heartbeat
 	testBreakBetweenHeartbeats(t, env...)
 }
 
@@ -147,17 +147,17 @@ func TestLongWaitingOnPostgres(t *testing.T) {
 			listening := func() string {
 				return strings.TrimSpace(d.Query(t, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'"))
 			}
-			env := []string{"PITON_COORDINATOR=" + url, state(t)}
+			env := []string{"PITON_COORDINATOR=" + url, tempState(t)}
 			holder := start(t, env, "run", "--ttl", "30s", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
-			holder.says(&holder.stdout, "\n")
+			holder.waitOutput(&holder.stdout, "\n")
 			waiter := start(t, env, "run", "--ttl", "30s", "--guard", url, "l", "--", "true")
-			waiter.says(&waiter.stderr, "waiting for lock")
+			waiter.waitOutput(&waiter.stderr, "waiting for lock")
 			if listens != "0" {
 				servertest.Eventually(t, waitTimeout, func() bool { return listening() == listens }, "a connection that listens")
 			}
-			start(t, env, "break", "l", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
+			start(t, env, "break", "l", "--token", strings.TrimSpace(holder.stdout.String())).wantExit(0)
 			broken := time.Now()
-			waiter.exits(0)
+			waiter.wantExit(0)
 			// Behind a pooler a subscription would seem to work, and slow polling to 5 s.
 			if took := waiter.endedAt.Sub(broken); took > 4*time.Second {
 				t.Errorf("the waiter finished %v after the break", took)
@@ -174,8 +174,8 @@ func TestRedlockWithDeadServers(t *testing.T) {
 	t.Parallel()
 	url, servers := startRedlock(t, 3)
 	run := func() *program {
-		p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "hello")
-		p.exits(0)
+		p := start(t, []string{tempState(t)}, "run", "--coordinator", url, "l", "--", "echo", "hello")
+		p.wantExit(0)
 		return p
 	}
 	if s := run().stderr.String(); s != "" {
@@ -186,8 +186,8 @@ func TestRedlockWithDeadServers(t *testing.T) {
 		t.Errorf("with a dead server: %q", s)
 	}
 	servers[0].Kill(t)
-	p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "echo", "never")
-	p.exits(exitUnavailable)
+	p := start(t, []string{tempState(t)}, "run", "--coordinator", url, "l", "--", "echo", "never")
+	p.wantExit(exitUnavailable)
 	if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, "1 of 3 servers responded, need 2") {
 		t.Errorf("with two dead servers: %q", s)
 	}
@@ -239,7 +239,7 @@ func TestLongLocksOnDegradedCluster(t *testing.T) {
 	cluster.Primaries[2].Kill(t)
 	for _, format := range [][]string{nil, {"--json"}} {
 		p := start(t, nil, append([]string{"locks", "--coordinator", url}, format...)...)
-		p.exits(exitUnavailable)
+		p.wantExit(exitUnavailable)
 		out, stderr := p.stdout.String(), p.stderr.String()
 		if !strings.Contains(out, lockByNode[0]) || !strings.Contains(out, lockByNode[1]) || strings.Contains(out, lockByNode[2]) {
 			t.Errorf("%v: %q; want %q and %q", format, out, lockByNode[0], lockByNode[1])
@@ -269,9 +269,9 @@ func TestLongShowOnClusterWithFrozenNode(t *testing.T) {
 		began := time.Now()
 		p := start(t, env, "show", lock)
 		if at != 1 {
-			p.exits(0)
+			p.wantExit(0)
 		} else {
-			p.exits(exitUnavailable)
+			p.wantExit(exitUnavailable)
 			if s := p.stderr.String(); strings.Count(s, "\n") != 1 || !strings.Contains(s, frozen.Addr()) {
 				t.Errorf("stderr %q; want it to name %s", s, frozen.Addr())
 			}
@@ -289,8 +289,8 @@ func TestRedlockWithReplicas(t *testing.T) {
 	url, servers := startRedlock(t, 3)
 	run := func(code int, lines int) {
 		t.Helper()
-		p := start(t, []string{state(t)}, "run", "--coordinator", url, "l", "--", "true")
-		p.exits(code)
+		p := start(t, []string{tempState(t)}, "run", "--coordinator", url, "l", "--", "true")
+		p.wantExit(code)
 		if s := p.stderr.String(); strings.Count(s, "\n") != lines || lines > 0 && !strings.Contains(s, "server 2 of 3 ("+servers[1].Addr()+") is a replica") {
 			t.Errorf("%q; want %d lines", s, lines)
 		}
@@ -307,15 +307,15 @@ func TestLongWaitTimeoutNamesCurrentHolder(t *testing.T) {
 	t.Parallel()
 	env := []string{"PITON_COORDINATOR=" + servertest.StartRedis(t).URL()} // first come, first served
 	first := start(t, env, "run", "--owner", "first", "l", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
-	first.says(&first.stdout, "\n")
+	first.waitOutput(&first.stdout, "\n")
 	firstToken := strings.TrimSpace(first.stdout.String())
 	second := start(t, env, "run", "--owner", "second", "l", "--", "sh", "-c", "echo ready; exec sleep 600")
-	second.says(&second.stderr, `held by "first"`)
+	second.waitOutput(&second.stderr, `held by "first"`)
 	waiter := start(t, env, "run", "--wait", "15s", "l", "--", "echo", "never")
-	waiter.says(&waiter.stderr, `held by "first"`)
-	start(t, env, "break", "l", "--token", firstToken).exits(0)
-	second.says(&second.stdout, "ready")
-	waiter.exits(exitHeld)
+	waiter.waitOutput(&waiter.stderr, `held by "first"`)
+	start(t, env, "break", "l", "--token", firstToken).wantExit(0)
+	second.waitOutput(&second.stdout, "ready")
+	waiter.wantExit(exitHeld)
 	if s := waiter.stderr.String(); waiter.stdout.String() != "" || strings.Count(s, "\n") != 2 || !strings.Contains(s, `gave up after 15s: lock "l" is held by "second"`) {
 		t.Fatalf("stdout %q, stderr %q", waiter.stdout.String(), s)
 	}
@@ -328,7 +328,7 @@ func TestWarningForNonDurableServer(t *testing.T) {
 		servertest.StartConsul(t, "-dev").URL():                             "the agent runs with -dev and forgets every lock when it restarts; run it with -data-dir",
 	} {
 		p := start(t, nil, "run", "--coordinator", url, "l", "--", "echo", "hello")
-		p.exits(0)
+		p.wantExit(0)
 		want := fmt.Sprintf("piton: coordinator %s: %s", url, why)
 		if s := p.stderr.String(); p.stdout.String() != "hello\n" || strings.Count(s, "\n") != 1 || !strings.HasPrefix(s, want) {
 			t.Errorf("stdout %q, stderr %q; want %q", p.stdout.String(), s, want)
@@ -344,13 +344,13 @@ func TestLongKnownBugsAreReportedOnlyAfterLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	holder := start(t, []string{state(t)}, "run", "--ttl", lossTTL.String(), "--coordinator", url, "faults", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
-	holder.says(&holder.stdout, "\n")
+	holder := start(t, []string{tempState(t)}, "run", "--ttl", lossTTL.String(), "--coordinator", url, "faults", "--", "sh", "-c", "echo $PITON_TOKEN; exec sleep 600")
+	holder.waitOutput(&holder.stdout, "\n")
 	if s := holder.stderr.String(); s != "" {
 		t.Errorf("before a loss: %q", s)
 	}
-	start(t, []string{state(t)}, "break", "--coordinator", url, "faults", "--token", strings.TrimSpace(holder.stdout.String())).exits(0)
-	holder.exits(exitLost)
+	start(t, []string{tempState(t)}, "break", "--coordinator", url, "faults", "--token", strings.TrimSpace(holder.stdout.String())).wantExit(0)
+	holder.wantExit(exitLost)
 	want := strings.Join(b.KnownBugs, "\n") // empty for current releases
 	if s := holder.stderr.String(); strings.Count(s, "\n") != 1+len(b.KnownBugs) || !strings.Contains(s, want) {
 		t.Errorf("after the loss: %q; want also %q", s, want)

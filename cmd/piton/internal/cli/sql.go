@@ -161,7 +161,7 @@ func (c *sqlCmd) scriptError(
 	_, statementFailed := errors.AsType[*sqlscript.StatementError](err)
 	switch {
 	case errors.Is(err, piton.ErrStale):
-		return exitf(exitRefused, "%s; nothing was written%s", text, except)
+		return exitf(exitRejected, "%s; nothing was written%s", text, except)
 	case errors.Is(err, piton.ErrUnknown):
 		return exitf(exitUnknown, "%s", text)
 	case ctx.Err() != nil:

@@ -58,7 +58,7 @@ func (j *job) start(args ...string) *program {
 func (j *job) sql(code int, want string, args ...string) {
 	j.t.Helper()
 	p := j.start(append([]string{"sql"}, args...)...)
-	p.exits(code)
+	p.wantExit(code)
 	got := p.stdout.String() + p.stderr.String()
 	if !strings.Contains(got, want) || code == 0 && p.stderr.String() != "" || code != 0 && p.stdout.String() != "" {
 		j.t.Errorf("piton sql %q: stdout %q, stderr %q; want %q", args, p.stdout.String(), p.stderr.String(), want)
@@ -128,27 +128,27 @@ func TestLongFrozenScriptIsRejected(t *testing.T) {
 	run := func(script string, ttl ...string) *program {
 		return start(t, env, "run", "--ttl", append(ttl, "30s")[0], "l", "--", "sh", "-c", `cd "$DIR"; `+script)
 	}
-	run(`"$PITON" sql -c "CREATE TABLE a (v int); INSERT INTO a VALUES (1)"`).exits(0)
+	run(`"$PITON" sql -c "CREATE TABLE a (v int); INSERT INTO a VALUES (1)"`).wantExit(0)
 	first := run(`echo $$ $PPID ready; while [ ! -e go ]; do sleep 0.1; done; "$PITON" sql -c "UPDATE a SET v = 100"; echo code $?; exec sleep 600`, "10s")
-	first.says(&first.stdout, "ready")
+	first.waitOutput(&first.stdout, "ready")
 	var script, watcher int
 	if _, err := fmt.Sscan(first.stdout.String(), &script, &watcher); err != nil {
 		t.Fatal(err)
 	}
-	stop(t, first)
+	suspend(t, first)
 	for _, pid := range []int{watcher, script} {
 		if err := process.Pause(pid); err != nil {
 			t.Fatal(err)
 		}
 	}
-	run(`"$PITON" sql -c "UPDATE a SET v = v + 1"; touch go`).exits(0)
+	run(`"$PITON" sql -c "UPDATE a SET v = v + 1"; touch go`).wantExit(0)
 	_ = syscall.Kill(script, syscall.SIGCONT)
-	first.says(&first.stdout, "code 77")
+	first.waitOutput(&first.stdout, "code 77")
 	_ = syscall.Kill(watcher, syscall.SIGCONT)
 	resume(t, first)
-	first.exits(exitLost)
+	first.wantExit(exitLost)
 	second := run(`"$PITON" sql -c "SELECT v FROM a"`)
-	second.exits(0)
+	second.wantExit(0)
 	if got := second.stdout.String(); got != "2\n" {
 		t.Errorf("the value is %q; want what the second holder has written", got)
 	}
@@ -159,14 +159,14 @@ func TestGuardPasswordInheritance(t *testing.T) {
 	t.Parallel()
 	url := strings.Replace(servertest.SharedPostgres(t).NewDatabase(t).URL(), "@", ":s3cret@", 1)
 	script := []string{"l", "--", "sh", "-c", `"$PITON" sql -c "SELECT current_user"; code=$?; env | grep -c s3cret; exit $code`}
-	env := []string{state(t), "PITON=" + os.Args[0]}
+	env := []string{tempState(t), "PITON=" + os.Args[0]}
 	p := start(t, env, append([]string{"run", "--guard", url}, script...)...)
-	p.exits(exitUsage)
+	p.wantExit(exitUsage)
 	if out := p.stdout.String() + p.stderr.String(); !strings.HasPrefix(out, "0\n") || !strings.Contains(out, "set PITON_GUARD instead if the URL has a password") {
 		t.Errorf("on the command line: %q", out)
 	}
 	p = start(t, append(env, "PITON_GUARD="+url), append([]string{"run"}, script...)...)
-	p.exits(0)
+	p.wantExit(0)
 	if out := p.stdout.String() + p.stderr.String(); out != "postgres\n1\n" {
 		t.Errorf("in the variable: %q", out)
 	}
@@ -182,7 +182,7 @@ func TestSQLRollsBackOnTerm(t *testing.T) {
 		return strings.TrimSpace(d.Query(t, "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(60)' AND datname = current_database()")) == "1"
 	}, "the second statement")
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	p.exits(143)
+	p.wantExit(143)
 	if s := p.stderr.String(); s != "piton: interrupted; rolled back\n" {
 		t.Errorf("stderr %q", s)
 	}
@@ -210,7 +210,7 @@ func TestLongSQLFrozenClientIsAborted(t *testing.T) {
 			j.url = address.ReplaceAllString(url, proxy.Addr())
 			p := j.start("sql", "-c", "UPDATE a SET v = 2; SELECT v FROM a")
 			<-written
-			stop(t, p)
+			suspend(t, p)
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			if err := j.guard.Seal(ctx, piton.Fence{Lock: "l", Token: 6, Holder: "next"}); err != nil {
@@ -219,7 +219,7 @@ func TestLongSQLFrozenClientIsAborted(t *testing.T) {
 			proxy.OnData(nil)
 			proxy.Heal()
 			resume(t, p)
-			p.exits(exitUnavailable)
+			p.wantExit(exitUnavailable)
 			if got := p.stderr.String(); !strings.HasSuffix(got, "; nothing was written\n") {
 				t.Errorf("stderr %q", got)
 			}
@@ -266,7 +266,7 @@ func TestLongSQLConnectionLostAtCommit(t *testing.T) {
 				directURL := j.url
 				j.url = address.ReplaceAllString(url, proxy.Addr())
 				p := j.start("sql", "-c", "UPDATE a SET v = 2; SELECT v FROM a")
-				p.exits(c.code)
+				p.wantExit(c.code)
 				if got := p.stdout.String() + p.stderr.String(); !strings.Contains(got, c.output) {
 					t.Errorf("stdout %q, stderr %q; want %q", p.stdout.String(), p.stderr.String(), c.output)
 				}

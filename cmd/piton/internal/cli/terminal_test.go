@@ -41,7 +41,7 @@ func openTerminal(t *testing.T, script string) *terminal {
 	}
 	defer slave.Close()
 	tt := &terminal{t: t, master: master}
-	tt.shell = pitonCommand([]string{state(t)})
+	tt.shell = pitonCommand([]string{tempState(t)})
 	tt.shell.Env = append(tt.shell.Env, "PITON="+tt.shell.Path)
 	tt.shell.Path, tt.shell.Args = "/bin/sh", []string{"sh", "-c", script}
 	tt.shell.Stdin, tt.shell.Stdout, tt.shell.Stderr = slave, slave, slave
@@ -69,7 +69,7 @@ func openTerminal(t *testing.T, script string) *terminal {
 
 func (tt *terminal) waitOutput(text string) {
 	tt.t.Helper()
-	within(tt.t, waitTimeout, func() error {
+	eventually(tt.t, waitTimeout, func() error {
 		if !strings.Contains(tt.seen.String(), text) {
 			return fmt.Errorf("terminal shows %q, not %q", tt.seen.String(), text)
 		}

@@ -81,7 +81,7 @@ func TestLongHTTPTimeout(t *testing.T) {
 		half.URL + "/x": ": the response (200 OK) was cut off: ",
 	} {
 		p := start(t, []string{`PITON_FENCE=7;lock="a";holder="h"`, "PITON_TIMEOUT=5s"}, "http", "PUT", url, "-d", "x")
-		p.exits(exitUnknown)
+		p.wantExit(exitUnknown)
 		if got := p.stderr.String(); !strings.Contains(got, want) {
 			t.Errorf("%s: %q; want %q", url, got, want)
 		}

@@ -79,7 +79,7 @@ func expectOneLineFailures(t *testing.T, cases []failureCase) {
 			}
 			began := time.Now()
 			// A leaked child process would hold the pipe open.
-			out, err := pitonCommand([]string{state(t), "PITON_COORDINATOR=" + u.url}, args...).CombinedOutput()
+			out, err := pitonCommand([]string{tempState(t), "PITON_COORDINATOR=" + u.url}, args...).CombinedOutput()
 			name, text := u.url+" "+strings.Join(u.args, " "), string(out)
 			var exit *exec.ExitError
 			if !errors.As(err, &exit) || exit.ExitCode() != u.code || strings.Count(text, "\n") != 1 || strings.Contains(text, "s3cret") || strings.Contains(text, "it ran") {
@@ -199,7 +199,7 @@ func TestConsulURLErrors(t *testing.T) {
 	if left := mustRequest(t, http.MethodGet, "http://"+c.Addr()+"/v1/session/list", "", adminToken); left != "[]" {
 		t.Errorf("left: %s", left)
 	}
-	start(t, []string{state(t)}, "run", "--coordinator", c.URL(), "l", "--", "true").exits(0)
+	start(t, []string{tempState(t)}, "run", "--coordinator", c.URL(), "l", "--", "true").wantExit(0)
 }
 
 // mustRequest sends an HTTP request and returns the response body.
@@ -278,8 +278,8 @@ func TestLongDatabaseURLErrors(t *testing.T) {
 	}
 	// Repeat with existing tables, as on a standby.
 	my.Query(t, "SET GLOBAL read_only = 0")
-	start(t, []string{state(t)}, "run", "--coordinator", pg.URL(), "a lock", "--", "true").exits(0)
-	start(t, []string{state(t)}, "run", "--coordinator", my.URL(), "a lock", "--", "true").exits(0)
+	start(t, []string{tempState(t)}, "run", "--coordinator", pg.URL(), "a lock", "--", "true").wantExit(0)
+	start(t, []string{tempState(t)}, "run", "--coordinator", my.URL(), "a lock", "--", "true").wantExit(0)
 	my.Query(t, "SET GLOBAL read_only = 1")
 	cases = nil
 	for _, u := range []string{withCredentials(t, pg.URL(), "reader", "s3cret"), withCredentials(t, my.URL(), "reader", "")} {
@@ -296,7 +296,7 @@ func TestLockNamesInLatin1Database(t *testing.T) {
 	db.Query(t, "CREATE DATABASE "+old+" TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'")
 	t.Cleanup(func() { db.Query(t, "DROP DATABASE "+old+" WITH (FORCE)") })
 	url := strings.Replace(db.URL(), db.Name, old, 1)
-	start(t, []string{state(t)}, "run", "--coordinator", url, "--guard", url, "münchen", "--", "true").exits(0)
+	start(t, []string{tempState(t)}, "run", "--coordinator", url, "--guard", url, "münchen", "--", "true").wantExit(0)
 }
 
 func withCredentials(t *testing.T, text, user, password string) string {
@@ -316,14 +316,14 @@ func TestInspectionCreatesNoTables(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, args := range [][]string{{"locks"}, {"show", "a"}, {"break", "a", "--token", "1"}, {"locks"}} {
-				out, err := pitonCommand([]string{state(t), "PITON_COORDINATOR=" + db.URL()}, args...).CombinedOutput()
+				out, err := pitonCommand([]string{tempState(t), "PITON_COORDINATOR=" + db.URL()}, args...).CombinedOutput()
 				var exit *exec.ExitError
 				if !errors.As(err, &exit) || exit.ExitCode() != exitUsage || !strings.Contains(string(out), "has no table piton_locks") {
 					t.Errorf("%q: %v: %s", args, err, out)
 				}
 			}
 			tokenOf(t, db.URL(), "a")
-			if out, err := pitonCommand([]string{state(t), "PITON_COORDINATOR=" + db.URL()}, "show", "a").CombinedOutput(); err != nil {
+			if out, err := pitonCommand([]string{tempState(t), "PITON_COORDINATOR=" + db.URL()}, "show", "a").CombinedOutput(); err != nil {
 				t.Errorf("with tables: %v: %s", err, out)
 			}
 		})

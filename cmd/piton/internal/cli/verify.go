@@ -160,7 +160,7 @@ func printProof(url string, p *sqlfence.Proof) error {
 			fmt.Printf("    %s\n", f.What)
 			for _, e := range f.Entries {
 				fmt.Printf("        #%-8d %-12s %-32s %s\n",
-					e.Number, rough(e.Ago)+" ago", describeEntry(e), e.Who)
+					e.Number, humanize(e.Ago)+" ago", describeEntry(e), e.Who)
 			}
 		}
 		if more := c.Count - len(c.Found); more > 0 {
@@ -168,14 +168,14 @@ func printProof(url string, p *sqlfence.Proof) error {
 		}
 	}
 	_, err := fmt.Printf("seals: %d, writes: %d, since %s ago at %s\n",
-		p.Seals, p.Writes, rough(p.Since), url)
+		p.Seals, p.Writes, humanize(p.Since), url)
 	return err
 }
 
 func describeEntry(e sqlfence.Entry) string {
 	switch {
 	case e.Table != "":
-		return fmt.Sprintf("%s written under %d", plain(e.Table), e.Fence.Token)
+		return fmt.Sprintf("%s written under %d", quoteName(e.Table), e.Fence.Token)
 	case e.Fence.Token == 0:
 		return fmt.Sprintf("mark %d removed", e.Mark.Token)
 	case e.Mark.Token == 0:

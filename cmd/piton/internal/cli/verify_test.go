@@ -21,7 +21,7 @@ func TestVerifyOnServers(t *testing.T) {
 }
 
 func verifyOnServer(t *testing.T, dialect, lock string, db *servertest.Database) {
-	env := []string{"PITON_STORAGE=" + db.URL(), "PITON_GUARD=" + db.URL(), state(t)}
+	env := []string{"PITON_STORAGE=" + db.URL(), "PITON_GUARD=" + db.URL(), tempState(t)}
 	piton := func(wantCode int, wantText string, args ...string) string {
 		t.Helper()
 		cmd := pitonCommand(env, args...)
