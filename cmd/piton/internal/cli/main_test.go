@@ -25,8 +25,13 @@ func TestMain(m *testing.M) {
 		Main("")
 	}
 	if filepath.Base(os.Args[0]) != "piton" {
-		// Under nohup, children would inherit SIGHUP as ignored. Handling it resets that.
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+		// Under nohup or in a background job, children would inherit these signals as ignored.
+		// Handling them resets that.
+		for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+			if signal.Ignored(sig) {
+				signal.Notify(make(chan os.Signal, 1), sig)
+			}
+		}
 	}
 	testscript.Main(servers{m}, map[string]func(){"piton": func() { Main("v1.2.3") }})
 }
