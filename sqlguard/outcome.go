@@ -30,6 +30,7 @@ const (
 //
 // Each transaction writes a receipt to piton_commits, and Outcome reports Committed only if it
 // finds that receipt. After a crash or a failover, the result describes the current primary.
+// The guard must use the same database and schema as the transaction did.
 // For a seal, which can simply be retried, and on SQLite, the error wraps [errors.ErrUnsupported].
 func (g *Guard) Outcome(ctx context.Context, err error) (Outcome, error) {
 	evidence, err := pkg.EvidenceOf(err)

@@ -152,10 +152,12 @@ RETURNING %s
 -- Only the receipt proves a commit. The transaction ID, $4, shows that a missing receipt is
 -- final: either the ID had ended in the snapshot that looked for the receipt, or this server has
 -- not assigned it yet and so has lost the transaction. A standby may just be behind.
+-- txid_current makes the lookup a writer, which must not wait for a synchronous standby.
 -- name: outcome
 SELECT EXISTS (SELECT FROM piton_commits WHERE writer = $1::bytea AND place = $2::integer AND operation = $3::bigint),
     CASE WHEN $4::bigint = 0 OR current_setting('transaction_read_only')::boolean THEN false
         ELSE txid_visible_in_snapshot($4::bigint, txid_current_snapshot()) OR txid_current() <= $4::bigint END
+FROM set_config('synchronous_commit', 'off', true)
 
 -- name: sweep-commits
 DO $piton$
@@ -163,7 +165,7 @@ BEGIN
     IF has_table_privilege('piton_commits', 'DELETE') AND NOT current_setting('transaction_read_only')::boolean THEN
         DELETE FROM piton_commits WHERE (writer, place) IN (
             SELECT writer, place FROM piton_commits WHERE written_at < now() - interval '1 day'
-            LIMIT 1000 FOR UPDATE SKIP LOCKED);
+            LIMIT 100000 FOR UPDATE SKIP LOCKED);
     END IF;
 END
 $piton$

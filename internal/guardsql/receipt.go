@@ -58,8 +58,9 @@ func (r *Receipt) Lookup(id int64) (query string, args []any) {
 	return Postgres["outcome"], []any{r.Writer, r.Place, r.Operation, id}
 }
 
-// Receipts reuses the rows of one guard, so that piton_commits grows with the number of
-// concurrent transactions only. The zero value is ready to use.
+// Receipts reuses the rows of one guard, so that piton_commits needs one per concurrent
+// transaction. An interrupted transaction abandons its row until Migrate deletes it.
+// The zero value is ready to use.
 type Receipts struct {
 	mu     sync.Mutex
 	writer []byte
