@@ -13,7 +13,7 @@ func (g *Guard) DDL() string { return guardsql.DDL(g.sql) }
 
 // Migrate creates the guard's tables if they are missing. It is safe to call at every start and
 // from several processes at once. If the tables exist, it needs only the SELECT privilege. Given
-// DELETE, it also removes up to 1000 rows of piton_commits that are more than a day old.
+// DELETE, it also removes a batch of piton_commits rows that are more than a day old.
 //
 // On PostgreSQL it fails if the connection could miss other clients' seals: if piton_marks exists
 // only outside the search_path or twice within it, or if client_encoding would alter lock names.
