@@ -206,7 +206,7 @@ func TestFenceWithoutPrivileges(t *testing.T) {
 
 // MySQL and MariaDB cannot roll back DDL, so a failed replacement must restore the old fence.
 func TestFenceReplacementIsUndone(t *testing.T) {
-	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
+	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		tooLong := sqlfence.Fence{Table: "numbers", Lock: "COALESCE('x', '" + strings.Repeat("y", 1<<16) + "')", Mode: sqlfence.Enforce}
@@ -232,7 +232,7 @@ func TestFenceReplacementIsUndone(t *testing.T) {
 // On MySQL and MariaDB the installer can be killed after any statement. At each point an observing
 // fence must allow writes, and a partial one must appear in Status.
 func TestFenceInstallationIsKilled(t *testing.T) {
-	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
+	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
 		script, err := fences.Script(t.Context(), sqlfence.Fence{Table: "numbers", Lock: "CONCAT('n:', k)", Mode: sqlfence.Observe})
@@ -342,7 +342,7 @@ func TestFenceStatusReportsDamage(t *testing.T) {
 
 // MySQL triggers run as their definer. Status reports a dropped definer, and Install repairs it.
 func TestFenceWithDroppedDefiner(t *testing.T) {
-	eachOf(t, backendsOfDialect(sqlguard.MySQL), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
+	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "CREATE USER piton_gone@'127.0.0.1'")
 		s.exec(t, "GRANT ALL ON "+databaseOf(t, s)+".* TO piton_gone@'127.0.0.1'")
 		theirs, err := sqlfence.New(b.open(t, withUser(t, dsn, "piton_gone")).db, s.dialect)

@@ -299,7 +299,7 @@ func TestLedgersInTwoDatabasesOfOneServer(t *testing.T) {
 
 // sql_safe_updates rejects statements without a key condition.
 func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
-	for _, b := range backendsOfDialect(sqlguard.MySQL) {
+	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		s := b.open(t, b.dsn(t)+"&sql_safe_updates=1")
 		must(t, s.Migrate(t.Context()))
 		s.exec(t, "CREATE TABLE numbers (k varchar(600) PRIMARY KEY, v bigint NOT NULL)")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,7 +65,7 @@ func eachSQLLock(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string,
 	var all sync.WaitGroup
 	for _, d := range []sqlguard.Dialect{sqlguard.Postgres, sqlguard.MySQL, sqlguard.SQLite} {
 		all.Go(func() {
-			for _, b := range backendsOfDialect(d) {
+			for _, b := range withDialects(sqlBackends, d) {
 				t.Run(b.name, func(t *testing.T) {
 					c, dsn := b.locks(t)
 					test(t, b, dsn, c)
@@ -75,10 +74,6 @@ func eachSQLLock(t *testing.T, test func(t *testing.T, b sqlBackend, dsn string,
 		})
 	}
 	all.Wait()
-}
-
-func backendsOfDialect(d sqlguard.Dialect) []sqlBackend {
-	return slices.DeleteFunc(slices.Clone(sqlBackends), func(b sqlBackend) bool { return b.dialect != d })
 }
 
 func TestSQLLockConformance(t *testing.T) {
@@ -179,7 +174,7 @@ func TestLongSQLLockDeletesOldRows(t *testing.T) {
 
 // Without autocommit, grants and renewals would be rolled back.
 func TestSQLLockNeedsAutocommit(t *testing.T) {
-	for _, b := range backendsOfDialect(sqlguard.MySQL) {
+	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?autocommit=0")
 		must(t, err)
 		defer func() { must(t, c.Close()) }()
@@ -323,7 +318,7 @@ func TestLongSQLLockRenewsLargeBatch(t *testing.T) {
 
 // sql_safe_updates rejects the batch statement, so RenewBatch must fall back.
 func TestSQLLockRenewsUnderSafeUpdates(t *testing.T) {
-	for _, b := range backendsOfDialect(sqlguard.MySQL) {
+	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?sql_safe_updates=1")
 		must(t, err)
 		defer func() { must(t, c.Close()) }()
