@@ -181,7 +181,7 @@ func TestPasswordIsHiddenFromProcessList(t *testing.T) {
 		return nil
 	})
 	p.wantExit(69)
-	if strings.Contains(p.stderr.String(), "s3cret") || !strings.Contains(p.stderr.String(), "accepts connections, but answers nothing") {
+	if strings.Contains(p.stderr.String(), "s3cret") || !strings.Contains(p.stderr.String(), "accepts connections but does not respond") {
 		t.Fatalf("stderr %q", p.stderr.String())
 	}
 }
