@@ -180,8 +180,8 @@ func TestLongClockJumpsBack(t *testing.T) {
 	})
 }
 
-// The server's clock is off by more than a TTL. A live holder keeps its lock, and a crashed holder's
-// lease expires after one TTL.
+// The server's clock is off by more than a TTL. A live holder keeps its lock, and a crashed
+// holder's lease expires after one TTL.
 func TestLongTakeoverWithClockSkew(t *testing.T) {
 	t.Parallel()
 	names := []string{"MariaDB", "PostgreSQL", "redislock"}

@@ -114,7 +114,8 @@ func (r remote) of(t *testing.T) func() coordinator {
 	return func() coordinator { return r.direct(t) }
 }
 
-// backedUp rolls back by restoring the data directory in every fifth round, and by forget otherwise.
+// backedUp rolls back by restoring the data directory in every fifth round, and by forget
+// otherwise.
 func backedUp(t *testing.T, client func() coordinator, server *servertest.Server, forget func(testing.TB)) lossyBackend {
 	var restore func(servertest.TB)
 	return lossyBackend{
@@ -198,8 +199,8 @@ func failingOver(t *testing.T, library string) lossyBackend {
 	}
 }
 
-// replacedFile rolls back by replacing the SQLite file with an older copy. sqllock clients are closed
-// first; sqlitelock detects the replacement itself.
+// replacedFile rolls back by replacing the SQLite file with an older copy. sqllock clients are
+// closed first; sqlitelock detects the replacement itself.
 func replacedFile(t *testing.T, path string, open func() coordinator) lossyBackend {
 	var users []coordinator
 	kept := path + ".kept"

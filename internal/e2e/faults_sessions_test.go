@@ -157,8 +157,8 @@ func TestLongLeaseSurvivesKilledConnections(t *testing.T) {
 	})
 }
 
-// On etcd and Consul a lease is a server session. Revoking it frees the lock at once, and the holder
-// loses the lease for good at its next renewal.
+// On etcd and Consul a lease is a server session. Revoking it frees the lock at once, and the
+// holder loses the lease for good at its next renewal.
 func TestLongRevokedSessionLosesLease(t *testing.T) {
 	t.Parallel()
 	const ttl = 15 * time.Second
