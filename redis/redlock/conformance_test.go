@@ -47,7 +47,15 @@ func TestLongConformanceWithMinorityDown(t *testing.T) {
 func runConformance(t *testing.T, servers, healthy []*servertest.Redis, user, password string) {
 	admin := open(t, healthy)
 	locktest.Run(t, locktest.Harness{
-		New: func(context.Context) (piton.Coordinator, error) { return connectAs(servers, user, password) },
+		New: func(context.Context) (piton.Coordinator, error) {
+			p, err := connectAs(servers, user, password)
+			if err == nil && len(healthy) == len(servers) {
+				// The suite expects other clients to see each result at once, which a server that
+				// the scheduler delays past the grace period would prevent.
+				p.WaitForAll()
+			}
+			return p, err
+		},
 		Wipe: func(ctx context.Context) error {
 			for _, client := range admin.clients {
 				if len(healthy) == len(servers) {

@@ -17,7 +17,8 @@ const (
 var seed = maphash.MakeSeed()
 
 // server is one Redis server. It has its own request queues (lanes), so a hung server delays no
-// other. All calls for a lock use the same lane, so a release cannot overtake the acquire it undoes.
+// other. All calls for a lock use the same lane, so a release cannot overtake the acquire it
+// undoes.
 type server struct {
 	name   string
 	client redis.UniversalClient
