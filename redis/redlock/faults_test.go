@@ -363,7 +363,7 @@ func TestBreakIgnoresMinorityLeftovers(t *testing.T) {
 	}
 }
 
-func TestRenewBatch(t *testing.T) {
+func TestLongRenewBatchAcrossPipelines(t *testing.T) {
 	t.Parallel()
 	s := startServers(t, 3)
 	c := open(t, s)

@@ -28,11 +28,12 @@ func awaitInitialized(tb testing.TB, s *servertest.Redis) {
 // restartEmpty restarts a server without its data.
 func restartEmpty(tb testing.TB, s *servertest.Redis) {
 	tb.Helper()
+	s.Command(tb, "SET", "canary", "1") // DBSIZE would race with clients that repair the server
 	s.Command(tb, "FLUSHALL", "SYNC")
 	s.Kill(tb)
 	s.Restart(tb)
-	if keys := s.Command(tb, "DBSIZE"); keys != int64(0) {
-		tb.Fatalf("%v keys after a restart that was to be empty", keys)
+	if s.Command(tb, "EXISTS", "canary") != int64(0) {
+		tb.Fatal("data survived the restart")
 	}
 }
 
@@ -271,6 +272,7 @@ func runRandomFaults(t *testing.T, ahead time.Duration, seed uint64) {
 				g, err := c.Acquire(attempt, r)
 				cancel()
 				if err != nil {
+					<-time.After(10 * time.Millisecond) // leave the CPU to parallel tests
 					continue
 				}
 				mu.Lock()
