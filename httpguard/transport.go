@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 )
 
 // Transport is an [http.RoundTripper] that adds [Header] to requests whose context belongs to a
@@ -97,7 +98,7 @@ func isSameOrigin(r *http.Request) bool {
 // not have fired yet after a pause.
 func leaseErr(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return withCause(ctx, err)
+		return ctxutil.WithCause(ctx, err)
 	}
 	if left, ok := piton.TimeLeft(ctx); ok && left <= 0 {
 		f, _ := piton.FenceFromContext(ctx)
@@ -124,7 +125,7 @@ func withTrace(ctx context.Context) *tracedContext {
 // wrapError marks err as an unknown outcome, unless the transport tried to connect and failed. A
 // transport that does not support httptrace may have sent the request.
 func (c *tracedContext) wrapError(err error) error {
-	err = withCause(c, err)
+	err = ctxutil.WithCause(c, err)
 	if c.connRequested.Load() && !c.connected.Load() {
 		return err
 	}
@@ -141,13 +142,4 @@ func (e *noResponseError) Unwrap() []error { return []error{piton.ErrUnknown, e.
 func (e *noResponseError) Timeout() bool {
 	var t interface{ Timeout() bool }
 	return errors.As(e.err, &t) && t.Timeout()
-}
-
-// withCause adds the cancellation cause of ctx, if any, to err.
-func withCause(ctx context.Context, err error) error {
-	cause := context.Cause(ctx)
-	if cause == nil || errors.Is(err, cause) {
-		return err
-	}
-	return fmt.Errorf("%w (%w)", err, cause)
 }

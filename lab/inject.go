@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/lab/internal/fault"
 	"github.com/pitonlock/piton/lab/internal/worker"
 )
@@ -200,7 +201,7 @@ func (in *injection) endFaults(ctx context.Context) error {
 	}
 	var errs []error
 	for i, a := range slices.Concat(timed, untilTakeover) {
-		_ = sleep(ctx, duration(a)-time.Since(start))
+		_ = ctxutil.Sleep(ctx, duration(a)-time.Since(start))
 		if i >= len(timed) && len(disabled) < in.env.config.Workers {
 			in.awaitTakeover(ctx, a.Worker)
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/lab/internal/worker"
 )
 
@@ -63,7 +64,7 @@ func (t *trial) startPool(ctx context.Context, workers []*worker.Process) (p *po
 // loop runs critical sections on w, and restarts it if it exits. Errors are expected during
 // faults, so they are only kept for diagnosis.
 func (p *pool) loop(ctx context.Context, w *worker.Process) {
-	for restarts := 0; !p.stopping.Load() && sleep(ctx, idleTime) == nil; {
+	for restarts := 0; !p.stopping.Load() && ctxutil.Sleep(ctx, idleTime) == nil; {
 		err := p.criticalSection(ctx, w)
 		if errors.Is(err, worker.ErrExited) {
 			w.Kill()
@@ -145,7 +146,7 @@ func (p *pool) awaitWrite(ctx context.Context, since time.Duration, except int, 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for !p.hasWritten(since, except) {
-		if sleep(ctx, idleTime/4) != nil {
+		if ctxutil.Sleep(ctx, idleTime/4) != nil {
 			return false
 		}
 	}

@@ -136,12 +136,3 @@ func concurrently[T any](items []T, f func(T) error) error {
 	wg.Wait()
 	return cmp.Or(errs...)
 }
-
-// sleep waits for d, or returns the cause if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
-}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/lab/internal/fault"
 	"github.com/pitonlock/piton/lab/internal/worker"
 )
@@ -50,7 +51,7 @@ func (t *trial) runScript(ctx context.Context, stale, successor *worker.Process)
 		return cmp.Or(ignoreRejection(err), successor.Do(ctx, worker.Release))
 	}
 	staleWrites := func() error {
-		if err := sleep(ctx, t.ttl+pauseMargin-time.Since(pausedAt)); err != nil {
+		if err := ctxutil.Sleep(ctx, t.ttl+pauseMargin-time.Since(pausedAt)); err != nil {
 			return err
 		}
 		t.outcome.pause = time.Since(pausedAt)

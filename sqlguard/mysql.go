@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/guardsql"
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
@@ -46,7 +47,7 @@ func (s *session) openReceipt(ctx context.Context) error {
 		s.receipt.Operation += 2 // Outside may have committed the previous number
 	}
 	_, err := s.tx.ExecContext(ctx, s.receipt.Fill(s.guard.sql["open-receipt"]))
-	return pkg.Explain("begin", guardsql.WithCause(ctx, err))
+	return pkg.Explain("begin", ctxutil.WithCause(ctx, err))
 }
 
 // finishReceipt increments the receipt just before COMMIT, provided that the opening write is

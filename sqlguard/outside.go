@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
@@ -32,7 +33,7 @@ func (g *Guard) Outside(ctx context.Context, fn func() error) (err error) {
 		return errors.New("sqlguard: Outside needs the context that this guard's Tx gave to its callback")
 	}
 	if _, err := s.tx.ExecContext(ctx, g.sql["read-write"]); err != nil {
-		return pkg.Explain("outside", guardsql.WithCause(ctx, err))
+		return pkg.Explain("outside", ctxutil.WithCause(ctx, err))
 	}
 	readmitted := false
 	defer func() {
@@ -48,7 +49,7 @@ func (g *Guard) Outside(ctx context.Context, fn func() error) (err error) {
 	}
 	// The current transaction stays writable; any later one is read-only.
 	if _, err := s.tx.ExecContext(ctx, g.sql["read-only"]); err != nil {
-		return pkg.Explain("outside", guardsql.WithCause(ctx, err))
+		return pkg.Explain("outside", ctxutil.WithCause(ctx, err))
 	}
 	readmitted = true
 	return s.openReceipt(ctx)

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
@@ -91,7 +92,7 @@ func (s *session) beforeCommit(ctx context.Context) error {
 		return s.finishReceipt(ctx)
 	case s.hasTriggers:
 		_, err := s.tx.ExecContext(ctx, s.guard.sql["clear-admitted"])
-		return guardsql.WithCause(ctx, err)
+		return ctxutil.WithCause(ctx, err)
 	}
 	return nil
 }

@@ -2,10 +2,10 @@ package guardsql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/sqlerr"
 )
 
@@ -46,12 +46,12 @@ func (o Op) Errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %s: %w", o.pkg, o.action(), fmt.Errorf(format, args...))
 }
 
-// Wrap combines [Package.Explain] and [WithCause]. It returns nil if err is nil.
+// Wrap combines [Package.Explain] and [ctxutil.WithCause]. It returns nil if err is nil.
 func (o Op) Wrap(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	return o.pkg.Explain(o.action(), WithCause(ctx, err))
+	return o.pkg.Explain(o.action(), ctxutil.WithCause(ctx, err))
 }
 
 // CheckSealed returns the result of a seal, given the high-water mark read back after it.
@@ -75,22 +75,12 @@ func (o Op) CheckAdmitted(mark piton.Fence) error {
 	return nil
 }
 
-// WithCause adds the cancellation cause of ctx, such as a lost lease, to a non-nil err. Drivers
-// report only context.Canceled.
-func WithCause(ctx context.Context, err error) error {
-	cause := context.Cause(ctx)
-	if err == nil || cause == nil || errors.Is(err, cause) {
-		return err
-	}
-	return fmt.Errorf("%w (%w)", err, cause)
-}
-
 // ExplainCallback annotates an error from the caller's transaction function if cancellation or
 // one of the guard's session settings caused it.
 func ExplainCallback(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
-		return WithCause(ctx, err)
+		return ctxutil.WithCause(ctx, err)
 	case sqlerr.MySQL(err) == 1792: // read-only transaction
 		return fmt.Errorf("%w (an implicit commit saved the earlier writes and ended the transaction; "+
 			"use DELETE instead of TRUNCATE, or Guard.Outside)", err)

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
@@ -160,7 +161,7 @@ func (t *implicitTx) classifyFailure(ctx context.Context, op guardsql.Op) error 
 	case t.neverRan():
 		return op.Wrap(ctx, t.err)
 	case !isReady(t.conn.PgConn()) || guardsql.InDoubt(t.err):
-		return op.CommitResult(guardsql.WithCause(ctx, cmp.Or(t.err, t.callbackErr)), t.evidence)
+		return op.CommitResult(ctxutil.WithCause(ctx, cmp.Or(t.err, t.callbackErr)), t.evidence)
 	case t.err == nil:
 		return op.Errorf(committed, t.callbackErr)
 	case errors.As(t.err, &pgErr), // the server rolled back

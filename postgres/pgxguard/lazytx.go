@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/guardsql"
 )
 
@@ -73,7 +74,7 @@ func (t *lazyTx) ensureBegun(ctx context.Context) error {
 		return t.err
 	}
 	if ctx.Err() != nil && t.ctx.Err() == nil {
-		return guardsql.WithCause(ctx, ctx.Err()) // only this statement was canceled
+		return ctxutil.WithCause(ctx, ctx.Err()) // only this statement was canceled
 	}
 	if err := t.begin(ctx, nil).Close(); t.err == nil {
 		t.err = err

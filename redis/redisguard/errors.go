@@ -2,11 +2,11 @@ package redisguard
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/redis/internal/script"
 )
 
@@ -50,9 +50,7 @@ func rejectionError(action string, f, mark piton.Fence) error {
 
 // explain wraps err with the action, the cause if ctx has ended, and advice for setup mistakes.
 func (g *Guard) explain(ctx context.Context, action string, err error) error {
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
-		err = fmt.Errorf("%w (%w)", err, cause)
-	}
+	err = ctxutil.WithCause(ctx, err)
 	hint := ""
 	if g.client.IsServerError(err) {
 		hint = hintFor(err.Error())

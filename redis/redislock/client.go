@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/redis/internal/redisclient"
 	"github.com/pitonlock/piton/redis/internal/script"
 )
@@ -41,12 +42,10 @@ func keepSubscribed(ctx context.Context, c client, channel string, confirmed fun
 		if time.Since(start) > maxBackoff {
 			backoff = minBackoff
 		}
-		select {
-		case <-time.After(backoff):
-			backoff = min(2*backoff, maxBackoff)
-		case <-ctx.Done():
+		if ctxutil.Sleep(ctx, backoff) != nil {
 			return nil
 		}
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 

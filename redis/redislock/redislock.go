@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/redis/internal/lease"
 	"github.com/pitonlock/piton/redis/internal/redisclient"
 	"github.com/pitonlock/piton/redis/internal/script"
@@ -141,9 +142,7 @@ func (c *Coordinator) run(ctx context.Context, s script.Script, lock string, arg
 		if !strings.HasPrefix(err.Error(), "TRYAGAIN") || time.Since(start) > migrationTimeout {
 			return lease.Reply{}, script.Explain(err)
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if ctxutil.Sleep(ctx, backoff) != nil {
 			return lease.Reply{}, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/redis/internal/lease"
 )
 
@@ -38,11 +39,10 @@ func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant
 			}
 			return piton.Grant{}, fmt.Errorf("redlock: acquire %q: %w", r.Lock, err)
 		}
-		r.Floor = max(r.Floor, b.committedToken) // supersede a token committed on a minority
-		select {
-		case <-time.After(mathrand.N(voteBackoff << (try - 1))): // jitter breaks ties
-		case <-ctx.Done():
-			return piton.Grant{}, fmt.Errorf("redlock: acquire %q: %w", r.Lock, context.Cause(ctx))
+		r.Floor = max(r.Floor, b.committedToken)      // supersede a token committed on a minority
+		delay := mathrand.N(voteBackoff << (try - 1)) // jitter breaks ties
+		if err := ctxutil.Sleep(ctx, delay); err != nil {
+			return piton.Grant{}, fmt.Errorf("redlock: acquire %q: %w", r.Lock, err)
 		}
 	}
 }

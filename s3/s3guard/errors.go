@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/smithy-go"
+	"github.com/pitonlock/piton/internal/ctxutil"
 )
 
 // putResult classifies the response to a conditional PUT.
@@ -64,9 +65,7 @@ func isNotFound(err error) bool {
 
 // explain wraps err with the action, the cancellation cause and advice on common setup errors.
 func (g *Guard) explain(ctx context.Context, action string, err error) error {
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
-		err = fmt.Errorf("%w (%w)", err, cause)
-	}
+	err = ctxutil.WithCause(ctx, err)
 	switch {
 	case codeOf(err) == "NoSuchBucket":
 		return fmt.Errorf("s3guard: %s: %s has no bucket %q: %w", action, g.store(), g.bucket, err)
@@ -90,12 +89,5 @@ type backoff struct{ last time.Duration }
 
 func (b *backoff) wait(ctx context.Context) error {
 	b.last = min(max(10*time.Millisecond, 2*b.last), time.Second)
-	timer := time.NewTimer(b.last/2 + rand.N(b.last/2))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return ctxutil.Sleep(ctx, b.last/2+rand.N(b.last/2))
 }

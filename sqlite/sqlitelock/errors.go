@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/internal/sqlerr"
 	sqlite3 "modernc.org/sqlite/lib"
 )
@@ -24,14 +25,10 @@ func retryWhileBusy(ctx context.Context, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, busyTimeout)
 	defer cancel()
 	for pause := 200 * time.Microsecond; isBusy(err); pause = min(2*pause, 10*time.Millisecond) {
-		timer := time.NewTimer(pause/2 + rand.N(pause))
-		select {
-		case <-timer.C:
-			err = try()
-		case <-ctx.Done():
-			timer.Stop()
+		if ctxutil.Sleep(ctx, pause/2+rand.N(pause)) != nil {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
+		err = try()
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/pitonlock/piton"
+	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/sqlguard"
 )
 
@@ -139,10 +140,8 @@ func resolveCommit(guard *sqlguard.Guard, commitErr error) error {
 		case errors.Is(err, errors.ErrUnsupported):
 			return commitErr
 		}
-		select {
-		case <-ctx.Done():
+		if ctxutil.Sleep(ctx, outcomeTimeout/20) != nil {
 			return commitErr
-		case <-time.After(outcomeTimeout / 20):
 		}
 	}
 }
