@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/internal/ctxutil"
 	"github.com/pitonlock/piton/lab/internal/fault"
 	"github.com/pitonlock/piton/lab/internal/worker"
@@ -43,7 +44,7 @@ func (t *trial) runPlan(ctx context.Context, workers []*worker.Process) error {
 			if time.Since(lastProgress) > progressInterval {
 				lastProgress = time.Now()
 				t.env.config.progressf("%s under %s: %s, %s in %v", t.scenario.Name, t.protection,
-					plural(done, "step"), plural(p.writeCount(), "write"), t.clock.Now().Round(time.Second))
+					check.Count(done, "step"), check.Count(p.writeCount(), "write"), t.clock.Now().Round(time.Second))
 			}
 		}
 	}

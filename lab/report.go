@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/lab/internal/history"
 )
 
@@ -43,7 +44,7 @@ func (r *Report) ttl() time.Duration {
 // setup describes what the run used.
 func (r *Report) setup() []string {
 	coordinator, storage := r.servers()
-	size := plural(r.Config.Rounds, "round") + " each"
+	size := check.Count(r.Config.Rounds, "round") + " each"
 	if !r.Config.isScripted() {
 		size = fmt.Sprintf("%d workers, workload %s", r.Config.Workers, r.Config.Workload)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pitonlock/piton/backend"
+	"github.com/pitonlock/piton/internal/check"
 	"github.com/pitonlock/piton/lab/internal/fault"
 	"github.com/pitonlock/piton/lab/internal/history"
 	"github.com/pitonlock/piton/lab/internal/testbed"
@@ -152,7 +153,7 @@ func (t *Tally) addFault(text string, problems []string) {
 // String formats the totals on several lines.
 func (t *Tally) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %d with violations, %d incomplete\n", plural(t.Trials, "trial"), t.Violated, t.Incomplete)
+	fmt.Fprintf(&b, "%s: %d with violations, %d incomplete\n", check.Count(t.Trials, "trial"), t.Violated, t.Incomplete)
 	fmt.Fprintf(&b, "%d requests, %d leases, %d writes accepted (%d phantom), %d rejected\n",
 		t.Requests, t.Leases, t.Writes, t.PhantomWrites, t.RejectedWrites)
 	for _, k := range slices.Sorted(maps.Keys(t.injected)) {

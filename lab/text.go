@@ -167,10 +167,3 @@ func summarize(results []*Result) string {
 	}
 	return results[0].Scenario.Name + ": " + strings.Join(parts, "; ")
 }
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

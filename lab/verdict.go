@@ -1,6 +1,10 @@
 package lab
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/pitonlock/piton/internal/check"
+)
 
 // A Verdict says whether Piton protected the data.
 type Verdict string
@@ -30,7 +34,7 @@ func judge(results []*Result) (Verdict, string) {
 			return Unknown, fmt.Sprintf("%s under %s %s", r.Scenario.Name, r.Protection, why)
 		}
 	}
-	held := "Piton kept every guarantee in " + plural(trials[Sealed], "trial")
+	held := "Piton kept every guarantee in " + check.Count(trials[Sealed], "trial")
 	switch {
 	case trials[Sealed] == 0:
 		return Unknown, "Piton was not tested; add sealed to --protection"
