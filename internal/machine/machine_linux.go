@@ -3,8 +3,6 @@
 package machine
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -12,13 +10,11 @@ import (
 	"strings"
 	"syscall"
 	"time"
-	"unsafe"
+
+	"github.com/pitonlock/piton/internal/clock"
 )
 
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
-
-// clockBoottime is CLOCK_BOOTTIME of linux/time.h (clock_gettime(2)).
-const clockBoottime = 7
 
 // SystemClock returns the kernel's boot clock, which cannot be set, and its boot ID.
 func SystemClock() (Clock, error) {
@@ -34,23 +30,14 @@ func SystemClock() (Clock, error) {
 	if err != nil {
 		return Clock{}, err
 	}
-	if _, err := bootTime(); err != nil {
+	if _, err := clock.SinceBoot(); err != nil {
 		return Clock{}, fmt.Errorf("read CLOCK_BOOTTIME: %w", err)
 	}
 	now := func() int64 {
-		ns, _ := bootTime() // cannot fail after the check above
-		return ns - offset
+		uptime, _ := clock.SinceBoot() // cannot fail after the check above
+		return uptime.Nanoseconds() - offset
 	}
 	return Clock{BootID: id, Now: now}, nil
-}
-
-func bootTime() (int64, error) {
-	var ts syscall.Timespec
-	_, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&ts)), 0)
-	if errno != 0 {
-		return 0, errno
-	}
-	return ts.Nano(), nil
 }
 
 // timeNamespaceOffset returns the nanoseconds that this process's time namespace adds to the boot
@@ -73,15 +60,15 @@ func timeNamespaceOffset() (int64, error) {
 
 // parseOffset finds the line "boottime SECONDS NANOSECONDS".
 func parseOffset(raw []byte) (int64, error) {
-	for lines := bufio.NewScanner(bytes.NewReader(raw)); lines.Scan(); {
+	for line := range strings.SplitSeq(string(raw), "\n") {
 		var name string
 		var seconds, nanos int64
-		_, err := fmt.Sscan(lines.Text(), &name, &seconds, &nanos)
+		_, err := fmt.Sscan(line, &name, &seconds, &nanos)
 		if name != "boottime" && name != "7" { // early kernels print the clock's number
 			continue
 		}
 		if err != nil {
-			return 0, fmt.Errorf("line %q: %w; want boottime SECONDS NANOSECONDS", lines.Text(), err)
+			return 0, fmt.Errorf("line %q: %w; want boottime SECONDS NANOSECONDS", line, err)
 		}
 		return seconds*int64(time.Second) + nanos, nil
 	}
