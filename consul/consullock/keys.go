@@ -1,8 +1,8 @@
 package consullock
 
 import (
-	"encoding/hex"
 	"fmt"
+	"net/url"
 	"strings"
 )
 
@@ -36,19 +36,13 @@ func escape(name string) string {
 	return b.String()
 }
 
-func unescape(segment string) (name string, err error) {
-	var b strings.Builder
-	for i := 0; i < len(segment); i++ {
-		if segment[i] != '~' {
-			b.WriteByte(segment[i])
-			continue
-		}
-		c, err := hex.DecodeString(segment[i+1 : min(i+3, len(segment))])
-		if err != nil || len(c) != 1 {
-			return "", fmt.Errorf("key segment %.100q was not written by piton", segment)
-		}
-		b.WriteByte(c[0])
-		i += 2
+var toPercentEncoding = strings.NewReplacer("~", "%", "%", "%25")
+
+// unescape reverses escape.
+func unescape(segment string) (string, error) {
+	name, err := url.PathUnescape(toPercentEncoding.Replace(segment))
+	if err != nil {
+		return "", fmt.Errorf("key segment %.100q was not written by piton", segment)
 	}
-	return b.String(), nil
+	return name, nil
 }
