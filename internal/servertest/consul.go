@@ -1,7 +1,6 @@
 package servertest
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -131,19 +130,12 @@ func findConsul() (string, error) {
 
 // probeConsul checks that the member is in the catalog; until then it rejects sessions.
 func probeConsul(conn net.Conn, name string) error {
-	if _, err := fmt.Fprintf(conn, "GET /v1/catalog/node/%s?consistent HTTP/1.0\r\n\r\n", name); err != nil {
-		return err
-	}
-	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	body, err := httpGet(conn, "/v1/catalog/node/"+name+"?consistent", http.StatusOK)
 	if err != nil {
 		return err
 	}
-	defer reply.Body.Close()
 	var entry struct{ Node *struct{ Node string } }
-	if reply.StatusCode != http.StatusOK {
-		return fmt.Errorf("the catalog returned %s", reply.Status)
-	}
-	if err := json.NewDecoder(reply.Body).Decode(&entry); err != nil {
+	if err := json.Unmarshal(body, &entry); err != nil {
 		return err
 	}
 	if entry.Node == nil {

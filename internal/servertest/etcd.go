@@ -1,7 +1,6 @@
 package servertest
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -92,18 +91,8 @@ func newEtcd(name string, members map[string]int, args []string) (*Etcd, error) 
 
 // probeEtcd checks that the member has a leader and can serve requests.
 func probeEtcd(conn net.Conn) error {
-	if _, err := fmt.Fprint(conn, "GET /health HTTP/1.0\r\n\r\n"); err != nil {
-		return err
-	}
-	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		return err
-	}
-	defer reply.Body.Close()
-	if reply.StatusCode != http.StatusOK {
-		return fmt.Errorf("/health returned %s", reply.Status)
-	}
-	return nil
+	_, err := httpGet(conn, "/health", http.StatusOK)
+	return err
 }
 
 // EtcdCluster is a cluster of etcd members.

@@ -1,7 +1,6 @@
 package servertest
 
 import (
-	"bufio"
 	"crypto/sha256"
 	_ "embed"
 	"encoding/hex"
@@ -86,18 +85,8 @@ func startS3() (*S3, error) {
 
 // probeS3 sends an unsigned request, which a running server rejects.
 func probeS3(conn net.Conn) error {
-	if _, err := fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"); err != nil {
-		return err
-	}
-	reply, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		return err
-	}
-	defer reply.Body.Close()
-	if reply.StatusCode != http.StatusForbidden {
-		return fmt.Errorf("a request without a signature returned %s", reply.Status)
-	}
-	return nil
+	_, err := httpGet(conn, "/", http.StatusForbidden)
+	return err
 }
 
 // The pinned version of versitygw and its checksums.

@@ -1,12 +1,15 @@
 package servertest
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -315,4 +318,21 @@ func FreePort(tb TB) int {
 // environment returns a minimal environment, so that variables such as PGPORT have no effect.
 func environment() []string {
 	return []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "TZ=UTC"}
+}
+
+// httpGet requests path over conn and returns the response body.
+func httpGet(conn net.Conn, path string, wantStatus int) ([]byte, error) {
+	const request = "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+	if _, err := fmt.Fprintf(conn, request, path); err != nil {
+		return nil, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != wantStatus {
+		return nil, fmt.Errorf("GET %s returned %s; want %d", path, resp.Status, wantStatus)
+	}
+	return io.ReadAll(resp.Body)
 }
