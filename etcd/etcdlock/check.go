@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,16 +33,16 @@ func (c *Coordinator) Check(ctx context.Context) (warnings []string, err error) 
 		})
 	}
 	wg.Wait()
-	seen := map[string]bool{"": true}
+	if anyResponded := slices.Contains(errs, nil); !anyResponded {
+		return nil, fmt.Errorf("etcdlock: check: %w", errors.Join(errs...))
+	}
+	seen := map[string]bool{}
 	for _, version := range versions {
 		if !seen[version] && revokesLiveLeases(version) {
 			warnings = append(warnings, "etcd "+version+" may end leases that are in use "+
 				"when a frozen leader resumes; upgrade to 3.4.31, 3.5.13 or newer")
 		}
 		seen[version] = true
-	}
-	if len(seen) == 1 {
-		return nil, fmt.Errorf("etcdlock: check: %w", errors.Join(errs...))
 	}
 	return warnings, nil
 }
