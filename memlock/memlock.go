@@ -10,6 +10,7 @@ package memlock
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -117,11 +118,7 @@ func (c *Coordinator) sweep(now time.Duration) {
 	if len(c.locks) < c.sweepAt {
 		return
 	}
-	for lock, e := range c.locks {
-		if e.expiresAt <= now {
-			delete(c.locks, lock)
-		}
-	}
+	maps.DeleteFunc(c.locks, func(_ string, e entry) bool { return e.expiresAt <= now })
 	c.sweepAt = max(minSweepSize, 2*len(c.locks))
 }
 

@@ -3,7 +3,6 @@ package redlock
 import (
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
@@ -78,7 +77,7 @@ type ballot struct {
 func (c *Coordinator) vote(ctx context.Context, r piton.Request) *ballot {
 	b := &ballot{
 		Request: r,
-		attempt: randomID(),
+		attempt: rand.Text(),
 		expires: time.Now().Add(r.TTL),
 		epochs:  make([]string, len(c.servers)),
 	}
@@ -207,10 +206,4 @@ func (c *Coordinator) heldError(b *ballot) error {
 		e.Remaining = remaining[needed-1] // until a majority is free
 	}
 	return e
-}
-
-func randomID() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	return hex.EncodeToString(id[:])
 }

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -116,7 +117,7 @@ func (c *Coordinator) repairInBackground() {
 //     acquisition either committed before that and is covered by the bounds, or fails in phase 2.
 //  3. Write the bounds to the servers that still carry the ID.
 func (c *Coordinator) runRepair(ctx context.Context, run *repairRun) error {
-	id, n := randomID(), len(c.servers)
+	id, n := rand.Text(), len(c.servers)
 	var initialized, empty []int // server indexes
 	var errs []error
 	ctxErr := c.gather(ctx, c.toAll(repairCall(repairBeginScript, id)), func(r response) bool {

@@ -3,6 +3,7 @@ package fault
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,13 +38,8 @@ type words []string
 // accept consumes the words of text if they come next, and reports whether it did.
 func (w *words) accept(text string) bool {
 	given := strings.Fields(text)
-	if len(*w) < len(given) {
+	if len(*w) < len(given) || !slices.EqualFunc((*w)[:len(given)], given, strings.EqualFold) {
 		return false
-	}
-	for i, word := range given {
-		if !strings.EqualFold((*w)[i], word) {
-			return false
-		}
 	}
 	*w = (*w)[len(given):]
 	return true
