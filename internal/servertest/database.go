@@ -38,9 +38,9 @@ func (d *Database) Run(statements string) (rows string, err error) { return d.qu
 // newName returns a unique database name.
 func newName() string { return "piton_" + strings.ToLower(rand.Text()[:16]) }
 
-// create creates a database. Only on a shared server is it dropped when the test ends:
+// createDatabase creates a database. Only on a shared server is it dropped when the test ends:
 // a private server may be paused by then, and is discarded anyway.
-func create(tb TB, server *Server, admin func(string) (string, error), create, drop string) {
+func createDatabase(tb TB, server *Server, admin func(string) (string, error), create, drop string) {
 	tb.Helper()
 	if _, err := admin(create); err != nil {
 		tb.Fatalf("%s on %s: %v", server.kind, server.Addr(), err)

@@ -46,7 +46,7 @@ func (m *MariaDB) NewDatabase(tb TB) *Database {
 	tb.Helper()
 	name := newName()
 	admin := func(statement string) (string, error) { return m.query("mysql", statement) }
-	create(tb, m.Server, admin, "CREATE DATABASE "+name, "SET lock_wait_timeout = 10; DROP DATABASE "+name)
+	createDatabase(tb, m.Server, admin, "CREATE DATABASE "+name, "SET lock_wait_timeout = 10; DROP DATABASE "+name)
 	return &Database{
 		Name: name, url: m.url(name), dsn: m.dsn(name),
 		query: func(statements string) (string, error) { return m.query(name, statements) },

@@ -48,7 +48,7 @@ func (p *Postgres) NewDatabase(tb TB) *Database {
 	tb.Helper()
 	name := newName()
 	admin := func(statement string) (string, error) { return p.query("postgres", statement) }
-	create(tb, p.Server, admin, "CREATE DATABASE "+name, "DROP DATABASE "+name+" WITH (FORCE)")
+	createDatabase(tb, p.Server, admin, "CREATE DATABASE "+name, "DROP DATABASE "+name+" WITH (FORCE)")
 	return &Database{
 		Name: name, url: p.url(name), dsn: p.url(name),
 		query: func(statements string) (string, error) { return p.query(name, statements) },

@@ -200,7 +200,7 @@ func (c *RedisCluster) awaitOK(tb TB, nodes []*Redis) {
 	Eventually(tb, failoverTimeout, func() bool {
 		for _, node := range nodes {
 			info, _ := node.Command(tb, "CLUSTER", "INFO").(string)
-			if !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(6)) {
+			if !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, "cluster_known_nodes:6") {
 				return false
 			}
 		}
