@@ -183,7 +183,7 @@ func (a *diagramBuilder) describeCall(e *Event, r *row) {
 	case response == Rejected:
 		r.style, r.outcome = styleRejected, "REJECTED"
 	case response == Unknown:
-		r.style, r.outcome = styleUnknown, cmp.Or(r.outcome, "NO RESPONSE")
+		r.style, r.outcome = styleUnknown, cmp.Or(r.outcome, "NO REPLY")
 	}
 	if took := r.at - e.At; took >= slowCall && (e.Kind == Write || e.Kind == Seal) {
 		r.outcome = strings.TrimPrefix(r.outcome+", took "+formatDuration(took), ", ")
@@ -204,7 +204,7 @@ func (a *diagramBuilder) describeWrite(e *Event, c call, r *row) {
 	}
 	r.at = c.commit.At
 	if what == "" && (c.response == nil || c.response.Kind == Unknown) {
-		r.outcome = "NO RESPONSE, but written"
+		r.outcome = "NO REPLY, but written"
 	}
 	for _, v := range c.commit.Values {
 		if strings.HasSuffix(what, "LOST UPDATE") && value(e, v.Key).Was != v.Was {
