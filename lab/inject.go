@@ -139,6 +139,13 @@ func (in *injection) allowWrites() {
 }
 
 func (in *injection) startFault(ctx context.Context, f fault.Fault) (err error) {
+	if f.Target == fault.Worker && f.Worker != in.victim {
+		other, err := in.intercept(ctx, f.Worker, 0)
+		if err != nil {
+			return err
+		}
+		in.waiting[f.Worker] = other
+	}
 	a := activeFault{Fault: f, recordEnd: in.recordFault(f, f.String(), f.String())}
 	switch {
 	case f.Target == fault.Worker:
@@ -159,15 +166,8 @@ func (in *injection) startFault(ctx context.Context, f fault.Fault) (err error) 
 	return nil
 }
 
-// pauseOrKill applies f to its worker when that worker is about to write.
+// pauseOrKill applies f to its worker, which must have been intercepted.
 func (in *injection) pauseOrKill(ctx context.Context, f fault.Fault) (resume func() error, err error) {
-	if f.Worker != in.victim {
-		other, err := in.intercept(ctx, f.Worker, 0)
-		if err != nil {
-			return nil, err
-		}
-		in.waiting[f.Worker] = other
-	}
 	i := in.waiting[f.Worker]
 	if i == nil {
 		return nil, fmt.Errorf("worker %d is already paused or killed", f.Worker)
