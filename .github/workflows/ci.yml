@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 60
     container:
       image: golang:1.26-bookworm # the test servers are Debian packages
-      options: --init --shm-size=4g
+      options: --init --shm-size=4g --privileged # one test creates a mount namespace
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory '*'

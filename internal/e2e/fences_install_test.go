@@ -131,8 +131,11 @@ func TestFenceConcurrentInstall(t *testing.T) {
 // A node of a Galera cluster takes a fence like any other server.
 func TestLongFenceOnGalera(t *testing.T) {
 	library := "/usr/lib/galera/libgalera_smm.so"
-	if _, err := os.Stat(library); err != nil || isMySQL {
-		t.Skip("Galera is not installed (Debian package galera-4)")
+	if isMySQL {
+		t.Skip("Galera requires MariaDB")
+	}
+	if _, err := os.Stat(library); err != nil {
+		t.Fatal("Galera is not installed (Debian package galera-4)")
 	}
 	node := servertest.StartMariaDB(t, "--binlog-format=ROW", "--wsrep-on=ON", "--wsrep-provider="+library, "--wsrep-cluster-address=gcomm://",
 		"--wsrep-node-address=127.0.0.1", "--wsrep-provider-options=gmcast.listen_addr=tcp://127.0.0.1:0;gcache.size=1M")

@@ -21,7 +21,7 @@ import (
 	"github.com/pitonlock/piton/internal/process"
 )
 
-// TestHelper is what the other process of the tests below does.
+// TestHelper is not a test. It is the subprocess of the tests below.
 func TestHelper(t *testing.T) {
 	switch os.Getenv(helperVariable) {
 	case "servers":
@@ -53,8 +53,6 @@ func TestHelper(t *testing.T) {
 	case "missing":
 		_, err := find("no-such-server", "no-such-package")
 		check(t, err)
-	default:
-		t.Skip("started by other tests only")
 	}
 }
 
@@ -343,7 +341,7 @@ func TestFailedStartWithEmptyLog(t *testing.T) {
 func TestDirectoryForOtherUsers(t *testing.T) {
 	open, err := os.MkdirTemp("/tmp", "piton-servertest-open-")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(open) })
 	for _, test := range []struct {

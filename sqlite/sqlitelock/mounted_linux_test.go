@@ -33,14 +33,19 @@ func openMounted() error {
 }
 
 // The container would have its own write-ahead log, so both sides could hold the lock.
-func TestOpenRejectsBindMountedFile(t *testing.T) {
+func TestLongOpenRejectsBindMountedFile(t *testing.T) {
 	path := newPath(t)
 	mustAcquire(t, openReal(t, path), "a", "h")
 	cmd := helperCommand("open-mounted", path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if os.Getuid() != 0 { // become root in a user namespace
+		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
+		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}}
+	}
 	out, err := cmd.CombinedOutput()
-	if errors.Is(err, syscall.EPERM) {
-		t.Skip("a mount namespace requires root: ", err)
+	if errors.Is(err, syscall.EPERM) && os.Getenv("CI") != "true" {
+		t.Skip("cannot create a mount namespace: ", err)
 	}
 	if err == nil || !strings.Contains(string(out), "mount the directory") {
 		t.Errorf("got %q, %v; want to be told to mount the directory", out, err)
