@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
@@ -109,15 +108,10 @@ func sqlChurn(t *testing.T, backend, dsn string) churnBackend {
 }
 
 // Churn leaks no goroutines, memory, connections or server state on the other coordinators. Each
-// gets a tenth of -churn. The test is too CPU-heavy to run beside those with short TTLs.
+// gets a tenth of -churn. The test measures the whole process, so it cannot run in parallel.
 func TestLongChurnOnEachCoordinator(t *testing.T) {
 	for _, one := range churnBackends {
 		t.Run(one.kind, func(t *testing.T) {
-			t.Parallel()
-			if os.Getenv(isolatedVariable) == "" {
-				runIsolated(t)
-				return
-			}
 			backend := one.start(t)
 			first := backend.open(t) // part of the baseline
 			release(t, acquire(t, newLocker(t, first), "first"))
@@ -144,19 +138,6 @@ func TestLongChurnOnEachCoordinator(t *testing.T) {
 				return backend.left(t) <= empty
 			}, "the servers back at the baseline")
 		})
-	}
-}
-
-const isolatedVariable = "PITON_E2E_ISOLATED"
-
-// runIsolated runs t in a child process, where it can count goroutines and memory undisturbed.
-func runIsolated(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$", "-churn", strconv.Itoa(*churn))
-	cmd.Env = append(os.Environ(), isolatedVariable+"=1")
-	out, err := cmd.CombinedOutput()
-	t.Logf("%s", out)
-	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
-		t.Errorf("the child process did not pass: %v", err)
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 var churn = flag.Int("churn", 20_000, "number of acquisitions in the churn tests")
 
 const (
-	churnTTL       = 10 * time.Second
+	churnTTL       = 15 * time.Second
 	churnVictimTTL = 2 * time.Second // short, because workers wait for these leases to expire
 )
 
@@ -100,6 +100,7 @@ func (c *churnLoad) run(ctx context.Context, t *testing.T, attempts int) {
 				switch err := c.attempt(ctx); {
 				case errors.Is(err, piton.ErrUnavailable): // a busy machine can stall the server
 					c.outages.Add(1)
+					t.Log(err)
 				case err != nil:
 					t.Error(err)
 					return
