@@ -61,17 +61,17 @@ func TestLongHolderNetworkFaults(t *testing.T) {
 			store.db.SetMaxOpenConns(1)
 			stores = append(stores, store)
 			w := newNetwork(t)
-			holder := newLocker(t, r.behind(t, w), piton.WithTTL(networkTTL), piton.WithGuards(store))
-			next := newLocker(t, r.direct(t), piton.WithTTL(networkTTL), piton.WithGuards(store))
+			holder := newLocker(t, connected(t, r.behind(t, w)), piton.WithTTL(networkTTL), piton.WithGuards(store))
+			next := newLocker(t, connected(t, r.direct(t)), piton.WithTTL(networkTTL), piton.WithGuards(store))
 			inspector := r.direct(t)
 			all.Go(func() {
 				testOutage(labeledTB{t, o.name}, r, w, o.begin, o.end, t.Name()+": "+o.name, store, holder, next, inspector)
 			})
 		}
-		other := newLocker(t, r.direct(t), piton.WithTTL(networkTTL))
+		other := newLocker(t, connected(t, r.direct(t)), piton.WithTTL(networkTTL))
 		for _, d := range disturbances {
 			w := newNetwork(t)
-			holder := newLocker(t, r.behind(t, w), piton.WithTTL(networkTTL))
+			holder := newLocker(t, connected(t, r.behind(t, w)), piton.WithTTL(networkTTL))
 			all.Go(func() { testDisturbance(labeledTB{t, d.name}, w, d, t.Name()+": "+d.name, holder, other) })
 		}
 		all.Wait()
@@ -81,6 +81,17 @@ func TestLongHolderNetworkFaults(t *testing.T) {
 			}
 		}
 	}, redisGroups...)
+}
+
+// connected waits until c has reached its servers, so that connection setup and Cluster discovery
+// do not count against the timeout of its first acquisition.
+func connected(t *testing.T, c coordinator) coordinator {
+	t.Helper()
+	servertest.Eventually(t, time.Minute, func() bool {
+		_, _, err := c.Get(t.Context(), "any")
+		return err == nil
+	}, "a connection")
+	return c
 }
 
 func testOutage(t labeledTB, r remote, w *network, begin, end func(*network), lock string, store ledger, holder, next *piton.Locker, inspector coordinator) {
