@@ -24,7 +24,7 @@ test-long: ## Run fault campaigns, scale tests, models, mutants and the portable
 lint: ## Check formatting and workflows; run vet (also for macOS and Windows) and staticcheck
 	! go run mvdan.cc/gofumpt@v0.9.2 -l . | grep .
 	go vet -tags etcdserver work
-	GOOS=darwin go vet ./... $(PORTABLE)
+	GOOS=darwin GOARCH=arm64 go vet -trimpath ./... $(PORTABLE)
 	GOOS=windows go vet ./... $(PORTABLE)
 	go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 work
 	go run ./vet/cmd/pitonvet work

@@ -272,7 +272,7 @@ func (s *shop) count(ctx context.Context) error {
 }
 
 // A rolled-back insert consumes a sequence value. That is not a partial update.
-func TestExploreIgnoresSequenceGaps(t *testing.T) {
+func TestLongExploreIgnoresSequenceGaps(t *testing.T) {
 	pitontest.Explore(t, func(env *pitontest.Env) {
 		_ = env.Locker().Do(env.Context(), "orders/7", func(ctx context.Context, lease *piton.Lease) error {
 			return env.Guard().Tx(ctx, lease.Fence(), func(ctx context.Context, tx *sql.Tx) error {
@@ -283,7 +283,7 @@ func TestExploreIgnoresSequenceGaps(t *testing.T) {
 }
 
 // Four of the shop's critical sections are correct and six have a bug.
-func TestExploreService(t *testing.T) {
+func TestLongExploreService(t *testing.T) {
 	billing := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer billing.Close()
 	for name, section := range map[string]func(*shop, context.Context) error{

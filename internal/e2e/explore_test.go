@@ -238,7 +238,7 @@ func TestLongExploreDetectsStoredRoutines(t *testing.T) {
 }
 
 // Several freeze points expose this bug. It is reported once, and only the stale read is blamed.
-func TestExploreReportsBugOnce(t *testing.T) {
+func TestLongExploreReportsBugOnce(t *testing.T) {
 	recorder := &failureRecorder{TB: t}
 	pitontest.Explore(recorder, func(env *pitontest.Env) {
 		before, done := -1, false
@@ -260,7 +260,7 @@ func TestExploreReportsBugOnce(t *testing.T) {
 	}
 }
 
-func TestExploreReportsIgnoredRejection(t *testing.T) {
+func TestLongExploreReportsIgnoredRejection(t *testing.T) {
 	recorder := &failureRecorder{TB: t}
 	pitontest.Explore(recorder, func(env *pitontest.Env) {
 		for _, statement := range []string{withdraw, deposit} {
@@ -277,7 +277,7 @@ func TestExploreReportsIgnoredRejection(t *testing.T) {
 	}
 }
 
-func TestExploreAllowsWritesBeforeLock(t *testing.T) {
+func TestLongExploreAllowsWritesBeforeLock(t *testing.T) {
 	pitontest.Explore(t, func(env *pitontest.Env) {
 		_, _ = env.DB().ExecContext(env.Context(), deposit) // counts attempts
 		_ = env.Locker().Do(env.Context(), "accounts", func(ctx context.Context, lease *piton.Lease) error {
@@ -289,7 +289,7 @@ func TestExploreAllowsWritesBeforeLock(t *testing.T) {
 	}, twoAccounts, pitontest.WithState(balance))
 }
 
-func TestExploreSuggestsHTTPGuard(t *testing.T) {
+func TestLongExploreSuggestsHTTPGuard(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer service.Close()
 	recorder := &failureRecorder{TB: t}
@@ -309,7 +309,7 @@ func TestExploreSuggestsHTTPGuard(t *testing.T) {
 }
 
 // A section of about ten calls is cheap enough for a unit test.
-func TestExploreIsQuick(t *testing.T) {
+func TestLongExploreIsQuick(t *testing.T) {
 	const statements = 6
 	before := exploreCPUTime(t)
 	pitontest.Explore(t, func(env *pitontest.Env) {
@@ -337,7 +337,7 @@ func exploreCPUTime(t *testing.T) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func TestExploreRejectsInvalidSections(t *testing.T) {
+func TestLongExploreRejectsInvalidSections(t *testing.T) {
 	write := func(statement string) func(env *pitontest.Env) {
 		return func(env *pitontest.Env) { _, _ = env.DB().Exec(statement) }
 	}

@@ -64,7 +64,7 @@ func TestLongRowCleanupKeepsLiveLeases(t *testing.T) {
 }
 
 // An old row, such as one restored from a dump, does not count as held.
-func TestRestoredRowIsNotHeld(t *testing.T) {
+func TestLongRestoredRowIsNotHeld(t *testing.T) {
 	for _, b := range sqlBackends {
 		t.Run(b.name, func(t *testing.T) {
 			c, _ := b.locks(t)

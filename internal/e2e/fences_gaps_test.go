@@ -16,7 +16,7 @@ import (
 )
 
 // Partitions can be truncated directly, and are added and detached after installation.
-func TestFenceOnPartitions(t *testing.T) {
+func TestLongFenceOnPartitions(t *testing.T) {
 	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE part (k text, region text) PARTITION BY LIST (region)")
@@ -66,7 +66,7 @@ func TestFenceOnPartitions(t *testing.T) {
 	})
 }
 
-func TestLedgerCoverageExcludesUnfencedPeriod(t *testing.T) {
+func TestLongLedgerCoverageExcludesUnfencedPeriod(t *testing.T) {
 	ledgeredOn(t, primaryBackends, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE more (k integer)")
@@ -91,7 +91,7 @@ func TestLedgerCoverageExcludesUnfencedPeriod(t *testing.T) {
 }
 
 // A REPEATABLE READ snapshot older than the fence cannot see its row, so the initial mode applies.
-func TestFenceIsNewerThanATransaction(t *testing.T) {
+func TestLongFenceIsNewerThanATransaction(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		if b.dialect == sqlguard.SQLite || b.isAlternateDriver() {
 			return // SQLite cannot write from an old snapshot
@@ -178,7 +178,7 @@ func TestLongFenceObserveDoesNotBlock(t *testing.T) {
 }
 
 // MariaDB keeps the write of a function that swallows the rejection. Verify reports it.
-func TestLedgerReportsSwallowedRejection(t *testing.T) {
+func TestLongLedgerReportsSwallowedRejection(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		if b.dialect != sqlguard.MySQL || isMySQL || b.isAlternateDriver() {
 			return // other databases roll back the write, and MySQL does not record it

@@ -33,7 +33,7 @@ func (s *sqlStore) catalog(tb testing.TB) string {
 	return text.String
 }
 
-func TestFenceInstallIsAtomic(t *testing.T) {
+func TestLongFenceInstallIsAtomic(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, "CREATE TABLE accounts (id integer PRIMARY KEY, owner varchar(600))")
 		s.exec(t, "CREATE TABLE empty_one (id integer PRIMARY KEY, owner varchar(600))")
@@ -104,7 +104,7 @@ func TestFenceInstallIsAtomic(t *testing.T) {
 	})
 }
 
-func TestFenceConcurrentInstall(t *testing.T) {
+func TestLongFenceConcurrentInstall(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		results := make(chan error, 8)
 		for range cap(results) {
@@ -168,7 +168,7 @@ func TestLongFenceInstallTimesOut(t *testing.T) {
 }
 
 // A user who can create tables but not triggers leaves the schema unchanged.
-func TestFenceWithoutPrivileges(t *testing.T) {
+func TestLongFenceWithoutPrivileges(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "DROP TABLE piton_marks")
 		switch b.dialect {
@@ -208,7 +208,7 @@ func TestFenceWithoutPrivileges(t *testing.T) {
 }
 
 // MySQL and MariaDB cannot roll back DDL, so a failed replacement must restore the old fence.
-func TestFenceReplacementIsUndone(t *testing.T) {
+func TestLongFenceReplacementIsUndone(t *testing.T) {
 	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
@@ -234,7 +234,7 @@ func TestFenceReplacementIsUndone(t *testing.T) {
 
 // On MySQL and MariaDB the installer can be killed after any statement. At each point an observing
 // fence must allow writes, and a partial one must appear in Status.
-func TestFenceInstallationIsKilled(t *testing.T) {
+func TestLongFenceInstallationIsKilled(t *testing.T) {
 	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err)
@@ -301,7 +301,7 @@ func TestLongFenceOnOddNames(t *testing.T) {
 	})
 }
 
-func TestFenceStatusReportsDamage(t *testing.T) {
+func TestLongFenceStatusReportsDamage(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, fences *sqlfence.Fences) {
 		s.exec(t, "ALTER TABLE numbers RENAME COLUMN k TO renamed")
 		all, err := fences.Status(t.Context())
@@ -344,7 +344,7 @@ func TestFenceStatusReportsDamage(t *testing.T) {
 }
 
 // MySQL triggers run as their definer. Status reports a dropped definer, and Install repairs it.
-func TestFenceWithDroppedDefiner(t *testing.T) {
+func TestLongFenceWithDroppedDefiner(t *testing.T) {
 	eachOf(t, withDialects(sqlBackends, sqlguard.MySQL), func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "CREATE USER piton_gone@'127.0.0.1'")
 		s.exec(t, "GRANT ALL ON "+databaseOf(t, s)+".* TO piton_gone@'127.0.0.1'")
@@ -375,7 +375,7 @@ func TestFenceWithDroppedDefiner(t *testing.T) {
 }
 
 // The output of Script installs a fence through psql or mariadb, and then applies to those clients.
-func TestFenceRejectsCommandLineClients(t *testing.T) {
+func TestLongFenceRejectsCommandLineClients(t *testing.T) {
 	t.Run("psql", func(t *testing.T) {
 		db := servertest.SharedPostgres(t).NewDatabase(t)
 		s := sqlBackends[0].open(t, db.DSN())

@@ -89,7 +89,7 @@ func TestFenceRejectsUnadmittedWrites(t *testing.T) {
 }
 
 // Admission ends with the transaction even when the caller, such as an ORM, manages it.
-func TestFenceEndsWithTheTransaction(t *testing.T) {
+func TestLongFenceEndsWithTheTransaction(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		ctx := t.Context()
 		s.db.SetMaxOpenConns(1)
@@ -144,7 +144,7 @@ func TestFenceEndsWithTheTransaction(t *testing.T) {
 }
 
 // Session state left on a pooled connection does not admit a later transaction.
-func TestFenceIgnoresLeftoverSessionState(t *testing.T) {
+func TestLongFenceIgnoresLeftoverSessionState(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		if s.dialect == sqlguard.SQLite {
 			return // no session settings
@@ -253,7 +253,7 @@ func (s *sqlStore) admitted(ctx context.Context, f piton.Fence, query string) er
 	return tx.Commit()
 }
 
-func TestFenceModes(t *testing.T) {
+func TestLongFenceModes(t *testing.T) {
 	fenced(t, sqlfence.Observe, func(t *testing.T, s *sqlStore, fences *sqlfence.Fences) {
 		ctx := t.Context()
 		f := fence("n:k", 5, "h")

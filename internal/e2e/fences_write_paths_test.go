@@ -244,7 +244,7 @@ func (s *sqlStore) values(t *testing.T) string {
 }
 
 // Status notices when a migration replaces a fenced table with a new one of the same name.
-func TestFenceOnReplacedTable(t *testing.T) {
+func TestLongFenceOnReplacedTable(t *testing.T) {
 	fenced(t, sqlfence.Enforce, func(t *testing.T, s *sqlStore, fences *sqlfence.Fences) {
 		missing := func() string {
 			t.Helper()
@@ -271,7 +271,7 @@ func TestFenceOnReplacedTable(t *testing.T) {
 }
 
 // A writer's session cannot shadow the names in a lock expression.
-func TestFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
+func TestLongFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE teams (k varchar(20), team varchar(20))")
@@ -306,7 +306,7 @@ func TestFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
 }
 
 // One row has one lock, whatever the settings of the session.
-func TestFenceRejectsSessionDependentLocks(t *testing.T) {
+func TestLongFenceRejectsSessionDependentLocks(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		kind, lock, always, want := "date", "'day:' || day", "'day:' || to_char(day, 'YYYY-MM-DD')", "depends on session settings"
 		switch s.dialect {
@@ -331,7 +331,7 @@ func TestFenceRejectsSessionDependentLocks(t *testing.T) {
 }
 
 // Columns that the lock expression does not use can be dropped or renamed.
-func TestFenceSurvivesColumnChanges(t *testing.T) {
+func TestLongFenceSurvivesColumnChanges(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		f := fence("n:a", 1, "h")
@@ -348,7 +348,7 @@ func TestFenceSurvivesColumnChanges(t *testing.T) {
 }
 
 // The lock may be a column that the database computes.
-func TestFenceOnComputedColumns(t *testing.T) {
+func TestLongFenceOnComputedColumns(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		a, other := fence("n:a", 1, "h"), fence("n:b", 1, "h")
@@ -372,7 +372,7 @@ func TestFenceOnComputedColumns(t *testing.T) {
 }
 
 // Writers need no privileges on Piton's objects or schema; otherwise observe mode would break them.
-func TestFenceNeedsNoWriterPrivileges(t *testing.T) {
+func TestLongFenceNeedsNoWriterPrivileges(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		s.exec(t, "CREATE SCHEMA shop")
 		s.exec(t, "CREATE TABLE shop.sales (k text)")

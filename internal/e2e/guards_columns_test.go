@@ -14,7 +14,7 @@ import (
 var guardedColumns = sqlguard.Columns{Table: "accounts", Key: "id", Holder: "last_fencing_holder"}
 
 // Concurrent migrations succeed, and existing rows are fenced afterwards.
-func TestGuardColumnsMigrate(t *testing.T) {
+func TestLongGuardColumnsMigrate(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)`)
@@ -48,7 +48,7 @@ func TestGuardColumnsMigrate(t *testing.T) {
 }
 
 // The holder column can be added after the token column.
-func TestGuardColumnsDDL(t *testing.T) {
+func TestLongGuardColumnsDDL(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)`)
 		ddl, err := sqlguard.Columns{Table: "accounts"}.DDL(b.dialect)
@@ -60,7 +60,7 @@ func TestGuardColumnsDDL(t *testing.T) {
 	})
 }
 
-func TestGuardColumnsWrongType(t *testing.T) {
+func TestLongGuardColumnsWrongType(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, last_fencing_token real)`)
 		err := guardedColumns.Migrate(t.Context(), s.db, b.dialect)
@@ -77,7 +77,7 @@ func TestGuardColumnsWrongType(t *testing.T) {
 }
 
 // The migration gives up instead of making other queries queue behind it.
-func TestGuardColumnsLockTimeout(t *testing.T) {
+func TestLongGuardColumnsLockTimeout(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		s.exec(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)`)
 		must(t, s.plainTx(t.Context(), func(tx *sql.Tx) error {

@@ -22,7 +22,7 @@ func wantConflict(t *testing.T, what string, err error, want sqlguard.Conflict) 
 }
 
 // Two transactions of one holder write the same two rows in different order.
-func TestGuardDeadlock(t *testing.T) {
+func TestLongGuardDeadlock(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("deadlock", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "a", 0), s.put(t.Context(), f, "b", 0))
@@ -58,7 +58,7 @@ func TestGuardDeadlock(t *testing.T) {
 
 // MySQL rolls back a deadlock victim and runs its later statements in a new transaction. If the
 // callback ignores the error, that second half must not commit.
-func TestGuardDeadlockIsSwallowed(t *testing.T) {
+func TestLongGuardDeadlockIsSwallowed(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("swallowed", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "a", 0), s.put(t.Context(), f, "b", 0))
@@ -93,7 +93,7 @@ func TestGuardDeadlockIsSwallowed(t *testing.T) {
 	})
 }
 
-func TestGuardLockTimeout(t *testing.T) {
+func TestLongGuardLockTimeout(t *testing.T) {
 	eachInParallel(t, guardBackends, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		f := fence("waits", 1, "a")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "k", 1))
@@ -130,7 +130,7 @@ func TestGuardLockTimeout(t *testing.T) {
 }
 
 // Without a write-ahead log, a SQLite reader blocks COMMIT.
-func TestGuardCommitIsBusy(t *testing.T) {
+func TestLongGuardCommitIsBusy(t *testing.T) {
 	for _, b := range withDialects(sqlBackends, sqlguard.SQLite) {
 		t.Run(b.name, func(t *testing.T) {
 			s := b.open(t, strings.NewReplacer("(WAL)", "(DELETE)", "=WAL", "=DELETE").Replace(b.dsn(t)))
@@ -160,7 +160,7 @@ func TestGuardCommitIsBusy(t *testing.T) {
 }
 
 // Admitted transactions at strict isolation levels read data that another one changes.
-func TestGuardSerializationFailure(t *testing.T) {
+func TestLongGuardSerializationFailure(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		f, next := fence("serial", 1, "a"), fence("serial", 2, "b")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "a", 1), s.put(t.Context(), f, "b", 1))
@@ -212,7 +212,7 @@ func TestGuardSerializationFailure(t *testing.T) {
 }
 
 // In InnoDB, seals that wait for an INSERT of the same key deadlock when it rolls back.
-func TestGuardSealRetriesDeadlock(t *testing.T) {
+func TestLongGuardSealRetriesDeadlock(t *testing.T) {
 	eachOf(t, mysqlGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		for round := range 5 {
 			lock := strings.Repeat("x", round+1)
@@ -237,7 +237,7 @@ func TestGuardSealRetriesDeadlock(t *testing.T) {
 }
 
 // Migrate deletes old receipts without waiting for open transactions.
-func TestGuardMigrateDuringTransaction(t *testing.T) {
+func TestLongGuardMigrateDuringTransaction(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		if b.dialect != sqlguard.SQLite {
 			s.exec(t, "INSERT INTO piton_commits VALUES ('!', 1, 1, NOW() - INTERVAL '2' DAY), ('~', 1, 1, NOW() - INTERVAL '2' DAY)")

@@ -18,7 +18,7 @@ func TestGuardConformance(t *testing.T) {
 	})
 }
 
-func TestGuardMigrateIsRepeatable(t *testing.T) {
+func TestLongGuardMigrateIsRepeatable(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := piton.Fence{Lock: "migrate", Token: 3, Holder: "h"}
 		must(t, s.Seal(t.Context(), f), s.Migrate(t.Context()))
@@ -28,7 +28,7 @@ func TestGuardMigrateIsRepeatable(t *testing.T) {
 	})
 }
 
-func TestGuardMigrateInManyProcesses(t *testing.T) {
+func TestLongGuardMigrateInManyProcesses(t *testing.T) {
 	for _, b := range guardBackends {
 		t.Run(b.name, func(t *testing.T) {
 			s := b.open(t, b.dsn(t))
@@ -45,7 +45,7 @@ func TestGuardMigrateInManyProcesses(t *testing.T) {
 	}
 }
 
-func TestGuardWithoutTable(t *testing.T) {
+func TestLongGuardWithoutTable(t *testing.T) {
 	for _, b := range guardBackends {
 		t.Run(b.name, func(t *testing.T) {
 			s := b.open(t, b.dsn(t))
@@ -67,7 +67,7 @@ func TestGuardWithoutTable(t *testing.T) {
 	}
 }
 
-func TestGuardWithoutPrivileges(t *testing.T) {
+func TestLongGuardWithoutPrivileges(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		var low string
 		switch b.dialect {
@@ -100,7 +100,7 @@ func databaseOf(tb testing.TB, s *sqlStore) (name string) {
 	return name
 }
 
-func TestGuardNewValidatesArguments(t *testing.T) {
+func TestLongGuardNewValidatesArguments(t *testing.T) {
 	if _, err := sqlguard.New(nil, sqlguard.Postgres); err == nil {
 		t.Error("a nil database was accepted")
 	}

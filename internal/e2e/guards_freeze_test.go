@@ -151,7 +151,7 @@ func (h *holder) thaw() {
 }
 
 // A holder frozen before its write resumes after its successor has written.
-func TestGuardStaleHolderWrites(t *testing.T) {
+func TestLongGuardStaleHolderWrites(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		for round := range 3 {
 			first := piton.Token(10 * (round + 1))

@@ -106,7 +106,7 @@ func TestLongGuardCommitLostInNetwork(t *testing.T) {
 	})
 }
 
-func TestGuardSealResponseLost(t *testing.T) {
+func TestLongGuardSealResponseLost(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		proxied, p := b.openProxied(t, dsn)
 		proxied.CommitTimeout = shortCommitTimeout
@@ -129,7 +129,7 @@ func TestGuardSealResponseLost(t *testing.T) {
 
 // A COMMIT delayed in the network can still succeed after the client has given up, so the outcome
 // must be undecided until it arrives.
-func TestGuardOutcomeOfDelayedCommit(t *testing.T) {
+func TestLongGuardOutcomeOfDelayedCommit(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		proxied, proxy := b.openProxied(t, dsn)
 		proxied.CommitTimeout = shortCommitTimeout

@@ -22,7 +22,7 @@ func eachMySQLGuard(t *testing.T, test func(t *testing.T, s *sqlStore)) {
 }
 
 // Nothing is written after an implicit commit, even if the callback ignores errors.
-func TestGuardImplicitCommit(t *testing.T) {
+func TestLongGuardImplicitCommit(t *testing.T) {
 	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		old, newer := fence("a", 1, "h1"), fence("a", 2, "h2")
 		must(t, s.Seal(t.Context(), old))
@@ -75,7 +75,7 @@ func (s *sqlStore) wantSessionRestored(t *testing.T) {
 }
 
 // Outside allows implicit commits and checks the fence again afterwards.
-func TestGuardOutside(t *testing.T) {
+func TestLongGuardOutside(t *testing.T) {
 	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		old, newer := fence("outside", 1, "h1"), fence("outside", 2, "h2")
 		must(t, s.Seal(t.Context(), old))
@@ -130,7 +130,7 @@ func TestGuardOutside(t *testing.T) {
 }
 
 // After Outside panics or is canceled, the callback cannot write.
-func TestGuardOutsideFails(t *testing.T) {
+func TestLongGuardOutsideFails(t *testing.T) {
 	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		f := fence("outside", 1, "h1")
 		must(t, s.Seal(t.Context(), f), s.put(t.Context(), f, "k", 1))
@@ -164,7 +164,7 @@ func TestGuardOutsideFails(t *testing.T) {
 }
 
 // The guard cannot reject writes after an ignored deadlock or SET autocommit, but sqlfence can.
-func TestSchemaFenceRejectsWriteAfterLostAdmission(t *testing.T) {
+func TestLongSchemaFenceRejectsWriteAfterLostAdmission(t *testing.T) {
 	eachMySQLGuard(t, func(t *testing.T, s *sqlStore) {
 		fences, err := sqlfence.New(s.db, s.dialect)
 		must(t, err, fences.Install(t.Context(), sqlfence.Fence{Table: "numbers", Lock: lockOfK(s.dialect), Mode: sqlfence.Enforce}))

@@ -10,7 +10,7 @@ import (
 )
 
 // A column that truncates or rounds tokens would admit stale holders, so the first update fails.
-func TestGuardRowsTokenColumns(t *testing.T) {
+func TestLongGuardRowsTokenColumns(t *testing.T) {
 	keeps := map[sqlguard.Dialect]map[string]bool{
 		sqlguard.Postgres: {"bigint": true, "numeric": true, "double precision": true, "int": false, "real": false},
 		sqlguard.MySQL:    {"bigint": true, "bigint unsigned": true, "decimal(20)": true, "double": true, "varchar(20)": true, "int": false, "int unsigned": false, "float": false},
@@ -50,7 +50,7 @@ func TestGuardRowsTokenColumns(t *testing.T) {
 	}
 }
 
-func TestGuardRowsOfViewsAndPartitions(t *testing.T) {
+func TestLongGuardRowsOfViewsAndPartitions(t *testing.T) {
 	const table = `CREATE TABLE kept (id bigint PRIMARY KEY, balance bigint NOT NULL, last_fencing_token bigint)`
 	const view = `CREATE VIEW account_balances AS SELECT id, balance, last_fencing_token FROM kept`
 	kinds := map[sqlguard.Dialect]map[string]string{
@@ -101,7 +101,7 @@ func TestGuardRowsOfViewsAndPartitions(t *testing.T) {
 }
 
 // MariaDB's Oracle mode forbids assigning a column twice in one statement.
-func TestGuardRowsOracleMode(t *testing.T) {
+func TestLongGuardRowsOracleMode(t *testing.T) {
 	for _, b := range sqlBackends {
 		if b.dialect != sqlguard.MySQL || isMySQL {
 			continue

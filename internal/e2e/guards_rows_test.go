@@ -85,7 +85,7 @@ func TestGuardRowsUpdate(t *testing.T) {
 }
 
 // An update that changes nothing has 0 changed rows on MySQL and is not stale.
-func TestGuardRowsUnchanged(t *testing.T) {
+func TestLongGuardRowsUnchanged(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, plain, held *sqlguard.Rows) {
 		f := fence("accounts/1", 7, "a")
 		for range 3 {
@@ -94,7 +94,7 @@ func TestGuardRowsUnchanged(t *testing.T) {
 	})
 }
 
-func TestGuardRowsReadSeals(t *testing.T) {
+func TestLongGuardRowsReadSeals(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, plain, held *sqlguard.Rows) {
 		ctx := t.Context()
 		for name, r := range map[string]*sqlguard.Rows{"account_balances": plain, "held_balances": held} {
@@ -116,7 +116,7 @@ func TestGuardRowsReadSeals(t *testing.T) {
 	})
 }
 
-func TestGuardRowsHolder(t *testing.T) {
+func TestLongGuardRowsHolder(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, _, held *sqlguard.Rows) {
 		ctx := t.Context()
 		first := fence("accounts/1", 5, "Holder")
@@ -132,7 +132,7 @@ func TestGuardRowsHolder(t *testing.T) {
 }
 
 // An update that waits for the row sees what the one before it has recorded.
-func TestGuardRowsConcurrent(t *testing.T) {
+func TestLongGuardRowsConcurrent(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, plain, _ *sqlguard.Rows) {
 		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 		defer cancel()
@@ -151,7 +151,7 @@ func TestGuardRowsConcurrent(t *testing.T) {
 	})
 }
 
-func TestGuardRowsInvalidNames(t *testing.T) {
+func TestLongGuardRowsInvalidNames(t *testing.T) {
 	for _, c := range []sqlguard.Columns{
 		{Table: "", Key: "id"},
 		{Table: "a; DROP TABLE b", Key: "id"},
@@ -182,7 +182,7 @@ func (s *sqlStore) addClause() string {
 	return "balance = balance + ?"
 }
 
-func TestGuardRowsWithoutTransaction(t *testing.T) {
+func TestLongGuardRowsWithoutTransaction(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, plain, held *sqlguard.Rows) {
 		ctx := t.Context()
 		conn, err := s.db.Conn(ctx)
@@ -211,7 +211,7 @@ func TestGuardRowsWithoutTransaction(t *testing.T) {
 }
 
 // A trigger that inserts AUTO_INCREMENT rows must not hide that the update matched.
-func TestGuardRowsWithTrigger(t *testing.T) {
+func TestLongGuardRowsWithTrigger(t *testing.T) {
 	eachRows(t, func(t *testing.T, s *sqlStore, plain, _ *sqlguard.Rows) {
 		if s.dialect != sqlguard.MySQL {
 			return
@@ -229,7 +229,7 @@ func TestGuardRowsWithTrigger(t *testing.T) {
 	})
 }
 
-func TestGuardRowsResponseLost(t *testing.T) {
+func TestLongGuardRowsResponseLost(t *testing.T) {
 	for _, b := range withDialects(sqlBackends, sqlguard.Postgres, sqlguard.MySQL) {
 		t.Run(b.name, func(t *testing.T) {
 			dsn := b.dsn(t)

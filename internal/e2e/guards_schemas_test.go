@@ -39,7 +39,7 @@ func (s *sqlStore) countMarkTables(t *testing.T) (n int) {
 }
 
 // Users with different search paths share one piton_marks, whichever of them migrates first.
-func TestGuardMigrateAcrossSchemas(t *testing.T) {
+func TestLongGuardMigrateAcrossSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		ctx := t.Context()
 		batch := schemaUser(t, b, dsn, s, "piton_batch")
@@ -68,7 +68,7 @@ func TestGuardMigrateAcrossSchemas(t *testing.T) {
 	})
 }
 
-func TestGuardConcurrentMigrateAcrossSchemas(t *testing.T) {
+func TestLongGuardConcurrentMigrateAcrossSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		batch := schemaUser(t, b, dsn, s, "piton_batch")
 		for range 10 {
@@ -87,7 +87,7 @@ func TestGuardConcurrentMigrateAcrossSchemas(t *testing.T) {
 
 // A tenant may have its own piton_marks, but then must not have another on its search_path or
 // write to a table that is fenced with another.
-func TestGuardTenantSchemas(t *testing.T) {
+func TestLongGuardTenantSchemas(t *testing.T) {
 	onPostgres(t, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		ctx := t.Context()
 		tenant := schemaUser(t, b, dsn, s, "piton_tenant")

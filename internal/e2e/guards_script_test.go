@@ -38,7 +38,7 @@ func (s *sqlStore) runScript(ctx context.Context, tb testing.TB, f piton.Fence, 
 	return tx, numbers{tx, s.dialect}.Write(ctx, "k", v)
 }
 
-func TestAdmitScript(t *testing.T) {
+func TestLongAdmitScript(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		odd := "a 'quoted' \"name\" \\ with {braces} and 🔒 :token; -- $piton$"
 		old, mark := fence(odd, 5, "a"), fence(odd, 7, "b")
@@ -75,7 +75,7 @@ func TestAdmitScript(t *testing.T) {
 }
 
 // A script queues behind a waiting seal and is then rejected.
-func TestAdmitScriptWaitsBehindASeal(t *testing.T) {
+func TestLongAdmitScriptWaitsBehindASeal(t *testing.T) {
 	eachOf(t, sqlBackends[:1], func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		old := fence("queue", 1, "a")
 		must(t, s.Seal(t.Context(), old))

@@ -97,7 +97,7 @@ func TestGuardTxRollsBack(t *testing.T) {
 
 // On cancellation, database/sql reports ErrTxDone before it has sent ROLLBACK. Restoring
 // autocommit in that window would commit on MySQL, so the connection must be discarded.
-func TestGuardCanceledTxDiscardsConnection(t *testing.T) {
+func TestLongGuardCanceledTxDiscardsConnection(t *testing.T) {
 	eachOf(t, mysqlGuards, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		s.db.SetMaxOpenConns(1)
 		f := fence("given back", 5, "a")
@@ -128,7 +128,7 @@ func TestGuardCanceledTxDiscardsConnection(t *testing.T) {
 }
 
 // If the callback ignores a failed statement, PostgreSQL turns COMMIT into a rollback.
-func TestGuardTxSwallowedError(t *testing.T) {
+func TestLongGuardTxSwallowedError(t *testing.T) {
 	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		f := fence("swallowed", 5, "a")
 		must(t, s.Seal(t.Context(), f))
@@ -146,7 +146,7 @@ func TestGuardTxSwallowedError(t *testing.T) {
 	})
 }
 
-func TestGuardTxRestoresTheConnection(t *testing.T) {
+func TestLongGuardTxRestoresTheConnection(t *testing.T) {
 	query := map[sqlguard.Dialect]string{
 		sqlguard.Postgres: `SELECT current_setting('lock_timeout') || current_setting('statement_timeout') || current_setting('idle_in_transaction_session_timeout') || current_setting('tcp_user_timeout')`,
 		sqlguard.MySQL:    `SELECT CONCAT_WS(' ', @@innodb_lock_wait_timeout, /*M!100000 @@idle_transaction_timeout, @@max_statement_time, */ /*!50700 @@wait_timeout, */ @@net_read_timeout, @@net_write_timeout)`,
@@ -178,7 +178,7 @@ func TestGuardTxRestoresTheConnection(t *testing.T) {
 	})
 }
 
-func TestGuardTxKeepsShorterTimeouts(t *testing.T) {
+func TestLongGuardTxKeepsShorterTimeouts(t *testing.T) {
 	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		s.db.SetMaxOpenConns(1)
 		s.exec(t, `SET lock_timeout = '1234ms'`)
@@ -198,7 +198,7 @@ func TestGuardTxKeepsShorterTimeouts(t *testing.T) {
 
 // PostgreSQL does not re-evaluate a fence check in a subquery after waiting for the data row, so
 // that approach lets a stale write through. The guard's separate, locking check does not.
-func TestGuardRejectsWhatSubqueryCheckMisses(t *testing.T) {
+func TestLongGuardRejectsWhatSubqueryCheckMisses(t *testing.T) {
 	onPostgres(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		old, newer := fence("trap", 101, "a"), fence("trap", 102, "b")
@@ -236,7 +236,7 @@ func TestGuardRejectsWhatSubqueryCheckMisses(t *testing.T) {
 }
 
 // A REPEATABLE READ transaction that reads before Admit would see data from before the seal.
-func TestGuardAdmitRejectsOldSnapshot(t *testing.T) {
+func TestLongGuardAdmitRejectsOldSnapshot(t *testing.T) {
 	eachOf(t, serverGuards, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		ctx := t.Context()
 		old, newer := fence("snapshot", 1, "a"), fence("snapshot", 2, "b")
@@ -265,7 +265,7 @@ func TestGuardAdmitRejectsOldSnapshot(t *testing.T) {
 }
 
 // The deadline exceeds the largest timeout that the servers accept.
-func TestGuardDistantDeadline(t *testing.T) {
+func TestLongGuardDistantDeadline(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*24*time.Hour)
 		defer cancel()
@@ -275,7 +275,7 @@ func TestGuardDistantDeadline(t *testing.T) {
 }
 
 // A caller that ignores Admit's error cannot write, even after rolling back to a savepoint.
-func TestGuardFailedAdmitRollsBack(t *testing.T) {
+func TestLongGuardFailedAdmitRollsBack(t *testing.T) {
 	eachOf(t, sqlBackends, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		old := fence("rejected", 1, "a")
 		must(t, s.Seal(t.Context(), old), s.put(t.Context(), old, "k", 1), s.Seal(t.Context(), fence("rejected", 2, "b")))
@@ -295,7 +295,7 @@ func TestGuardFailedAdmitRollsBack(t *testing.T) {
 }
 
 // Without autocommit, any query leaves a transaction open on its pooled connection.
-func TestGuardNeedsAutocommit(t *testing.T) {
+func TestLongGuardNeedsAutocommit(t *testing.T) {
 	dsn := servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?autocommit=0"
 	db, err := sql.Open("mysql", dsn)
 	must(t, err)

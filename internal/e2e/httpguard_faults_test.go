@@ -16,7 +16,7 @@ import (
 )
 
 // If the service loses the response to COMMIT, its client gets an unknown outcome.
-func TestHTTPGuardCommitResponseLost(t *testing.T) {
+func TestLongHTTPGuardCommitResponseLost(t *testing.T) {
 	eachInParallel(t, serverGuards, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore) {
 		proxied, p := b.openProxied(t, dsn)
 		f := fence("lost", 1, "a")

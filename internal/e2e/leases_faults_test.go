@@ -163,7 +163,7 @@ func mode(tb testing.TB, text string) faultproxy.Mode {
 }
 
 // UnknownIsNotNo: Acquire times out before or after its request arrives, and never sees the grant.
-func TestCanceledAcquireLeavesNoOrphan(t *testing.T) {
+func TestLongCanceledAcquireLeavesNoOrphan(t *testing.T) {
 	t.Parallel()
 	addr := servertest.StartRedis(t).Addr()
 	other := newLocker(t, onRedis(t, addr))
@@ -270,7 +270,7 @@ func TestTokenIsRepairedAfterDataLoss(t *testing.T) {
 	release(t, next)
 }
 
-func TestReleaseRetryAfterConnectionReset(t *testing.T) {
+func TestLongReleaseRetryAfterConnectionReset(t *testing.T) {
 	addr := servertest.StartRedis(t).Addr()
 	c, proxy := proxied(t, addr)
 	lease := acquire(t, newLocker(t, c, piton.WithTTL(20*time.Second)), "a")
@@ -290,7 +290,7 @@ func TestReleaseRetryAfterConnectionReset(t *testing.T) {
 }
 
 // The coordinator stores the requested TTL, without unit errors or rounding to seconds.
-func TestTTLUnitsAndRounding(t *testing.T) {
+func TestLongTTLUnitsAndRounding(t *testing.T) {
 	const tolerance = 200 * time.Millisecond
 	eachExact(t, func(t *testing.T, client func() coordinator) {
 		c := client()

@@ -204,7 +204,7 @@ func TestLongLedgerFindsBrokenHistories(t *testing.T) {
 }
 
 // SQL that forges an admission succeeds on PostgreSQL, and the ledger shows it.
-func TestLedgerShowsAForgedAdmission(t *testing.T) {
+func TestLongLedgerShowsAForgedAdmission(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		if s.dialect != sqlguard.Postgres {
 			return // triggers look at the mark once more
@@ -223,7 +223,7 @@ func TestLedgerShowsAForgedAdmission(t *testing.T) {
 }
 
 // A period that the ledger does not cover is unknown.
-func TestLedgerReportsMissingCoverage(t *testing.T) {
+func TestLongLedgerReportsMissingCoverage(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		p, err := fences.Verify(t.Context(), time.Hour)
 		must(t, err)
@@ -283,7 +283,7 @@ func TestLongLedgerPrunesOldEntries(t *testing.T) {
 }
 
 // MySQL lists the triggers of all databases together, and the ledger's have the same names in each.
-func TestLedgersInTwoDatabasesOfOneServer(t *testing.T) {
+func TestLongLedgersInTwoDatabasesOfOneServer(t *testing.T) {
 	b := sqlBackends[2] // MariaDB
 	for range 2 {
 		s := b.open(t, b.dsn(t))
@@ -298,7 +298,7 @@ func TestLedgersInTwoDatabasesOfOneServer(t *testing.T) {
 }
 
 // sql_safe_updates rejects statements without a key condition.
-func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
+func TestLongLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
 	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		s := b.open(t, b.dsn(t)+"&sql_safe_updates=1")
 		must(t, s.Migrate(t.Context()))
@@ -312,7 +312,7 @@ func TestLedgerIsSwitchedUnderSafeUpdates(t *testing.T) {
 }
 
 // Pruning skips an uncommitted entry instead of blocking another lock's seal.
-func TestLedgerPruningSkipsOpenTransactions(t *testing.T) {
+func TestLongLedgerPruningSkipsOpenTransactions(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, _ *sqlfence.Fences) {
 		if b.dialect != sqlguard.MySQL || b.isAlternateDriver() {
 			return // PostgreSQL does not see such entries, SQLite has one writer
@@ -332,7 +332,7 @@ func TestLedgerPruningSkipsOpenTransactions(t *testing.T) {
 }
 
 // A restarted ledger has high IDs and few rows. Pruning it must not take gap locks that block writers.
-func TestLedgerRestartDoesNotBlockWriters(t *testing.T) {
+func TestLongLedgerRestartDoesNotBlockWriters(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		if b.dialect == sqlguard.SQLite || b.isAlternateDriver() {
 			return // SQLite has one writer
@@ -434,7 +434,7 @@ func TestLongLedgerIsInCommitOrder(t *testing.T) {
 	})
 }
 
-func TestLedgerNeedsNoWriterPrivileges(t *testing.T) {
+func TestLongLedgerNeedsNoWriterPrivileges(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences) {
 		switch {
 		case b.isAlternateDriver() || b.dialect == sqlguard.SQLite: // which has no users

@@ -135,7 +135,7 @@ func TestLongSQLLockRenewalsSurviveCrash(t *testing.T) {
 	}
 }
 
-func TestSQLLockRejectsOversizedHolder(t *testing.T) {
+func TestLongSQLLockRejectsOversizedHolder(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, _ sqlBackend, _ string, c sqlClient) {
 		_, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: strings.Repeat("h", 513), TTL: time.Second})
 		if err == nil || errors.Is(err, piton.ErrHeld) {

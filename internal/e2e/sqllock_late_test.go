@@ -17,7 +17,7 @@ import (
 
 // The first attempt is slow to commit, and the same holder's retry waits for its row. The grant must
 // last a TTL from the retry, as the holder assumes, not from the first attempt.
-func TestSQLLockRetryAfterSlowCommit(t *testing.T) {
+func TestLongSQLLockRetryAfterSlowCommit(t *testing.T) {
 	const ttl = time.Hour
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, _ string, c sqlClient) {
 		var ends, waits string
@@ -92,7 +92,7 @@ func TestLongSQLLockClockSetBackDuringRenewal(t *testing.T) {
 }
 
 // Under strict expiry, cleanup keeps a held row however old the server's clock says it is.
-func TestSQLLockStrictCleanupKeepsHeldRows(t *testing.T) {
+func TestLongSQLLockStrictCleanupKeepsHeldRows(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, _ sqlClient) {
 		if b.dialect == sqlguard.SQLite {
 			return

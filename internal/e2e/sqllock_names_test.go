@@ -13,7 +13,7 @@ import (
 )
 
 // Lock names stay distinct and sort by bytes, whatever the database's collation and encoding.
-func TestSQLLockNamesOnEveryCollation(t *testing.T) {
+func TestLongSQLLockNamesOnEveryCollation(t *testing.T) {
 	inMariaDB := func(set, collation string) func(t *testing.T) string {
 		return func(t *testing.T) string {
 			db := servertest.SharedMariaDB(t).NewDatabase(t)
@@ -91,7 +91,7 @@ func inPostgres(options string) func(t *testing.T) (dsn string) {
 }
 
 // Clients with different encodings would disagree on lock names, so Migrate rejects the connection.
-func TestMigrateRejectsLegacyClientEncoding(t *testing.T) {
+func TestLongMigrateRejectsLegacyClientEncoding(t *testing.T) {
 	pgx, dsn := sqlBackends[0], inPostgres("ENCODING 'LATIN1' LOCALE 'C'")(t) // lib/pq always sets UTF8
 	migrate := func(dsn string) (locks, marks error) {
 		c, err := pgx.client(dsn)
@@ -109,7 +109,7 @@ func TestMigrateRejectsLegacyClientEncoding(t *testing.T) {
 }
 
 // An owner label that the database cannot encode must not fail the acquisition.
-func TestSQLLockOwnerInLegacyEncoding(t *testing.T) {
+func TestLongSQLLockOwnerInLegacyEncoding(t *testing.T) {
 	dsn := inPostgres("ENCODING 'LATIN1' LOCALE 'C'")(t) + "&client_encoding=UTF8"
 	c, err := sqlBackends[0].client(dsn)
 	must(t, err, c.Migrate(t.Context()))

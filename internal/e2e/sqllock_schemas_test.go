@@ -12,7 +12,7 @@ import (
 )
 
 // Roles with different search_paths never get separate lock tables, whichever migrates first.
-func TestSQLLockHasOneTableInADatabase(t *testing.T) {
+func TestLongSQLLockHasOneTableInADatabase(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, dsn string, c sqlClient) {
 		if b.dialect != sqlguard.Postgres {
 			return

@@ -173,7 +173,7 @@ func TestLongSQLLockDeletesOldRows(t *testing.T) {
 }
 
 // Without autocommit, grants and renewals would be rolled back.
-func TestSQLLockNeedsAutocommit(t *testing.T) {
+func TestLongSQLLockNeedsAutocommit(t *testing.T) {
 	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?autocommit=0")
 		must(t, err)
@@ -186,7 +186,7 @@ func TestSQLLockNeedsAutocommit(t *testing.T) {
 	}
 }
 
-func TestSQLLockSetupErrors(t *testing.T) {
+func TestLongSQLLockSetupErrors(t *testing.T) {
 	for _, b := range sqlBackends {
 		t.Run(b.name, func(t *testing.T) {
 			c, err := b.client(b.dsn(t))
@@ -317,7 +317,7 @@ func TestLongSQLLockRenewsLargeBatch(t *testing.T) {
 }
 
 // sql_safe_updates rejects the batch statement, so RenewBatch must fall back.
-func TestSQLLockRenewsUnderSafeUpdates(t *testing.T) {
+func TestLongSQLLockRenewsUnderSafeUpdates(t *testing.T) {
 	for _, b := range withDialects(sqlBackends, sqlguard.MySQL) {
 		c, err := b.client(servertest.SharedMariaDB(t).NewDatabase(t).DSN() + "?sql_safe_updates=1")
 		must(t, err)

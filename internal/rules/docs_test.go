@@ -26,17 +26,17 @@ func captures(pattern, text string) []string {
 
 func collapseSpace(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// allCode concatenates the files with the given extensions, with white space collapsed.
+// allCode concatenates the files with the given extensions.
 func allCode(t *testing.T, extensions ...string) string {
 	var code strings.Builder
 	for _, text := range readFiles(t, extensions...) {
 		code.WriteString(text)
 	}
-	return collapseSpace(code.String())
+	return code.String()
 }
 
 func TestSnippetsAreCompiled(t *testing.T) {
-	code := allCode(t, ".go")
+	code := collapseSpace(allCode(t, ".go"))
 	for page, text := range readFiles(t, ".md") {
 		if page == auditPage {
 			continue
@@ -63,7 +63,7 @@ func TestLinksResolve(t *testing.T) {
 			}
 		}
 	}
-	for _, page := range captures(`\b(docs/[\w/-]+\.md)`, allCode(t, ".go", ".sql", ".lua")) {
+	for _, page := range captures(`(docs/[\w/-]+\.md)`, allCode(t, ".go", ".sql", ".lua")) {
 		if pages[page] == "" {
 			t.Errorf("the code refers to %s, which does not exist", page)
 		}

@@ -78,17 +78,22 @@ func readFiles(t *testing.T, extensions ...string) map[string]string {
 	return files
 }
 
+// parsed caches the result of sources. The tests run sequentially.
+var parsed []source
+
 func sources(t *testing.T) []source {
 	t.Helper()
-	var all []source
+	if parsed != nil {
+		return parsed
+	}
 	for path, text := range readFiles(t, ".go") {
-		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments)
+		file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, source{path, []byte(text), file})
+		parsed = append(parsed, source{path, []byte(text), file})
 	}
-	return all
+	return parsed
 }
 
 func TestRootHasNoDependencies(t *testing.T) {

@@ -2,7 +2,7 @@ package servertest
 
 import "testing"
 
-func TestPostgresRestore(t *testing.T) {
+func TestLongPostgresRestore(t *testing.T) {
 	t.Parallel()
 	s := StartPostgres(t)
 	setBack(t, s.Server, s.NewDatabase(t))
@@ -29,7 +29,7 @@ func setBack(t *testing.T, server *Server, db *Database) {
 	}
 }
 
-func TestRedisPairLosesWritesRepeatedly(t *testing.T) {
+func TestLongRedisPairLosesWritesRepeatedly(t *testing.T) {
 	t.Parallel()
 	p := StartRedisPair(t)
 	p.Primary.Command(t, "SET", "n", "kept")

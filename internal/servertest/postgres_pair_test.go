@@ -2,7 +2,7 @@ package servertest
 
 import "testing"
 
-func TestStandbyLosesWrites(t *testing.T) {
+func TestLongStandbyLosesWrites(t *testing.T) {
 	t.Parallel()
 	pair, name := StartPostgresPair(t)
 	on := func(p *Postgres, statement string) string {

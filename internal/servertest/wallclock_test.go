@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWallClocksAreSet(t *testing.T) {
+func TestLongWallClocksAreSet(t *testing.T) {
 	t.Parallel()
 	redis, postgres, mariadb := StartRedis(t), StartPostgres(t), StartMariaDB(t)
 	pg, my := postgres.NewDatabase(t), mariadb.NewDatabase(t)

@@ -87,7 +87,7 @@ func TestCallbackIgnoresCancellation(t *testing.T) {
 }
 
 // A result callback cannot cause a rollback, and the error says whether the batch committed.
-func TestBatchCallbacks(t *testing.T) {
+func TestLongBatchCallbacks(t *testing.T) {
 	mine := errors.New("mine")
 	for name, m := range modes {
 		if m.pooler {

@@ -127,7 +127,7 @@ var firstCalls = map[string]func(ctx context.Context, tx pgx.Tx) error{
 }
 
 // Every kind of first call is admitted first, even if the callback ignores errors.
-func TestFirstStatements(t *testing.T) {
+func TestLongFirstStatements(t *testing.T) {
 	inEachMode(t, func(t *testing.T, _ string, s, direct *store, _ func(*pgxpool.Config)) {
 		lock, token := "firsts", piton.Token(1)
 		for name, first := range firstCalls {

@@ -34,7 +34,7 @@ func (l *failureRecorder) Errorf(format string, args ...any) {
 const add = "UPDATE accounts SET balance = balance + 1"
 
 // Explore reports unfenced pgx writes and accepts fenced ones.
-func TestExplore(t *testing.T) {
+func TestLongExplore(t *testing.T) {
 	for name, section := range map[string]func(ctx context.Context, pool *pgxpool.Pool, guard *pgxguard.Guard, f piton.Fence) error{
 		"fenced transaction": func(ctx context.Context, _ *pgxpool.Pool, guard *pgxguard.Guard, f piton.Fence) error {
 			return guard.Tx(ctx, f, func(ctx context.Context, tx pgx.Tx) error {

@@ -95,7 +95,7 @@ func page(t *testing.T, r *Report) string {
 	return b.String()
 }
 
-func TestHTMLIsSelfContained(t *testing.T) {
+func TestLongHTMLIsSelfContained(t *testing.T) {
 	text := page(t, sample())
 	for _, foreign := range []string{"src=", "@import", "url(", "ZgotmplZ", "<no value>"} {
 		if strings.Contains(text, foreign) {

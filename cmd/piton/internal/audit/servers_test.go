@@ -86,7 +86,7 @@ func TestUnusableURLs(t *testing.T) {
 }
 
 // The checks need only their documented privileges, and name any that is missing.
-func TestPostgresChecksAreReadOnly(t *testing.T) {
+func TestLongPostgresChecksAreReadOnly(t *testing.T) {
 	t.Parallel()
 	server := servertest.StartPostgres(t, "-c", "autovacuum=off")
 	db := server.NewDatabase(t)
@@ -112,7 +112,7 @@ func TestPostgresChecksAreReadOnly(t *testing.T) {
 	)
 }
 
-func TestMariaDBChecksAreReadOnly(t *testing.T) {
+func TestLongMariaDBChecksAreReadOnly(t *testing.T) {
 	t.Parallel()
 	server := servertest.StartMariaDB(t)
 	db := server.NewDatabase(t)

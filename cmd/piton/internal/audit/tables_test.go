@@ -61,7 +61,7 @@ func onFile(t *testing.T) testDB {
 	return s
 }
 
-func TestTables(t *testing.T) {
+func TestLongTables(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(t *testing.T) testDB{
 		"Postgres": func(t *testing.T) testDB { return onServer(servertest.SharedPostgres(t).NewDatabase(t)) },
@@ -118,7 +118,7 @@ func TestTableEngine(t *testing.T) {
 	)
 }
 
-func TestExpiryColumnTypes(t *testing.T) {
+func TestLongExpiryColumnTypes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		testDB         testDB

@@ -10,7 +10,7 @@ import (
 	"github.com/pitonlock/piton/internal/servertest"
 )
 
-func TestVerifyOnServers(t *testing.T) {
+func TestLongVerifyOnServers(t *testing.T) {
 	t.Parallel()
 	t.Run("PostgreSQL", func(t *testing.T) {
 		verifyOnServer(t, "postgres", "'account:' || account_id", servertest.SharedPostgres(t).NewDatabase(t))
