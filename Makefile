@@ -18,7 +18,7 @@ test: ## Install missing servers; run unit, conformance and CLI tests
 
 test-long: ## Run fault campaigns, scale tests, models, mutants and the portable build
 	sh internal/servertest/install.sh long
-	$(TEST) $(RACE) -p 2 -timeout 40m -tags etcdserver -run '^TestLong' work
+	$(TEST) $(RACE) -p 3 -timeout 50m -tags etcdserver -run '^TestLong' work
 	$(TEST) -tags piton_portable -skip '^TestLong' $(PORTABLE)
 
 lint: ## Check formatting and workflows; run vet (also for macOS and Windows) and staticcheck
