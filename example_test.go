@@ -105,7 +105,7 @@ func ExampleLocker_TryAcquire() {
 		log.Print(err) // an outage is not contention
 		return
 	}
-	defer lease.Release(ctx)
+	defer lease.Release(context.WithoutCancel(ctx))
 	// Output: skipped: held by worker-1 with token 1
 }
 
@@ -137,7 +137,7 @@ func ExampleLease_Context() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer lease.Release(ctx)
+	defer lease.Release(context.WithoutCancel(ctx))
 
 	// An operator breaks the lock. The next heartbeat detects it.
 	if _, err := coordinator.Break(ctx, "report", lease.Token()); err != nil {
