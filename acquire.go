@@ -215,7 +215,7 @@ func (a *acquisition) canceledError(ctx context.Context) error {
 	timedOut := len(a.pendingAttempts) > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	switch {
 	case a.held != nil:
-		return fmt.Errorf("piton: waiting for lock %q (%s): %w", a.lock, a.held.Error(), cause)
+		return fmt.Errorf("piton: waiting for lock %q, %s: %w", a.lock, a.held.describe(), cause)
 	case !a.responded && a.lastErr != nil:
 		return fmt.Errorf("piton: acquiring lock %q: %w (%w: %w)", a.lock, cause, ErrUnavailable, a.lastErr)
 	case !a.responded && timedOut:

@@ -44,7 +44,11 @@ type HeldError struct {
 }
 
 func (e *HeldError) Error() string {
-	s := "piton: lock " + strconv.Quote(e.Lock) + " is held"
+	return "piton: lock " + strconv.Quote(e.Lock) + " is " + e.describe()
+}
+
+func (e *HeldError) describe() string {
+	s := "held"
 	if e.Owner != "" {
 		s += " by " + strconv.Quote(e.Owner)
 	}

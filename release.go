@@ -65,7 +65,7 @@ func (l *Lease) releaseInBackground(ctx context.Context, op *releaseOp, tracked 
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("piton: releasing %v: %w: %w", l.Fence(), ErrUnknown, context.Cause(ctx))
+		return fmt.Errorf("piton: releasing lock %q: %w: %w", l.Fence().Lock, ErrUnknown, context.Cause(ctx))
 	}
 }
 
@@ -102,7 +102,7 @@ func (l *Lease) recordRelease(op *releaseOp) (EventKind, error) {
 	}
 	if !op.responded() {
 		time.AfterFunc(l.timeLeft(), l.untrack) // without a retry, Close waits until the deadline
-		return EventReleaseFailed, fmt.Errorf("piton: releasing %v: %w: %w", op.grant.Fence, ErrUnavailable, op.err)
+		return EventReleaseFailed, fmt.Errorf("piton: releasing lock %q: %w: %w", op.grant.Lock, ErrUnavailable, op.err)
 	}
 	l.released, l.releaseErr = true, op.err
 	if l.maybeReleased.Load() && asLost(context.Cause(l.ctx)) == nil {

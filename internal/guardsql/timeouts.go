@@ -38,7 +38,7 @@ func TimeoutsFor(ctx context.Context) (Timeouts, error) {
 	case !known:
 		return Timeouts{LockWait: defaultTimeout, Idle: defaultTimeout, Network: defaultTimeout}, nil
 	case left <= 0:
-		return Timeouts{}, fmt.Errorf("no time is left: %w", context.DeadlineExceeded)
+		return Timeouts{}, fmt.Errorf("the lease or context has expired: %w", context.DeadlineExceeded)
 	}
 	return Timeouts{LockWait: left, Idle: left, Statement: left, Network: left}, nil
 }

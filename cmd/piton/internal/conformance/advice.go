@@ -26,7 +26,7 @@ var advice = map[string]string{
 		"machines), a paused or overloaded server, or network latency close to the test's TTL.",
 	"OddNames": "Lock names are case-folded or truncated. In a database, the name column has the " +
 		"wrong type or collation: stop all clients, drop piton_locks and piton_floor, and let " +
-		"Piton recreate them.",
+		"Piton recreate them. Tokens may then repeat unless a guard is attached.",
 	"WakeUp": "Notifications do not arrive. On PostgreSQL, bypass the transaction pooler, which " +
 		"breaks LISTEN. On etcd, look for a proxy that closes long-lived streams.",
 	"FirstComeFirstServed": "The wait queue does not work. On Redis, grant access to the piton:* " +
