@@ -135,7 +135,7 @@ func wantMark(ctx context.Context, s Store, want piton.Fence) error {
 	return nil
 }
 
-// await waits up to timeout for a result and reports whether one arrived.
+// await waits up to timeout for a result or for cancellation. It returns false only on timeout.
 func await(ctx context.Context, timeout time.Duration, result <-chan error) (returned bool, err error) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

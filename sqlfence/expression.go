@@ -43,7 +43,7 @@ func checkExpression(text string) error {
 			return invalid("contains a semicolon")
 		case c == '#', strings.HasPrefix(text[i:], "--"), strings.HasPrefix(text[i:], "/*"):
 			return invalid("contains a comment")
-		case c == '$':
+		case c == '$': // could end the dollar-quoted body of a PostgreSQL function
 			return invalid("contains a $")
 		}
 	}

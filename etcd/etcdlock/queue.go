@@ -22,37 +22,40 @@ func (c *Coordinator) Queue(ctx context.Context, r piton.Request) (piton.Grant, 
 	return g, driver.Wrap("queue for", r.Lock, explain(err))
 }
 
+// queue advances a waiter until it has the lock or must wait. Each step is one etcd transaction,
+// whose response is the state that decides the next step.
 func (c *Coordinator) queue(ctx context.Context, r piton.Request, sub *subscription) (piton.Grant, error) {
 	// A waiter that was notified of its turn skips the read and renews its lease in parallel,
-	// so a hand-off takes one round trip. A floor needs the current revision, however.
+	// so a hand-off takes one round trip. A request with a token floor always reads, because
+	// its token offset is computed from etcd's current revision.
 	s, isTurn := sub.snapshot()
-	q := query{lock: r.Lock, holder: r.Holder, isWaiter: true, joined: s.joined}
+	q := query{lock: r.Lock, holder: r.Holder, isWaiter: true, joinRevision: s.joinRevision}
 	l := c.newLease(r)
-	if s.joined != 0 {
+	if s.joinRevision != 0 {
 		l.startRefresh(ctx)
 	}
 	var err error
 	if !isTurn || r.Floor > 0 {
 		previous := s.revision
 		if s, err = c.readState(ctx, q); err == nil && s.revision < previous {
-			sub.rewind()
+			sub.rewind() // revisions decrease only when etcd is restored from a backup
 		}
 	}
 
 	for err == nil {
-		q.joined = s.joined
+		q.joinRevision = s.joinRevision
 		switch {
-		case s.canGrant(r):
+		case s.canGrant(r): // this waiter's turn
 			var g piton.Grant
 			if g, s, err = c.tryGrant(ctx, r, q, s, l); g.Token != 0 {
 				sub.onGranted()
 				return g, nil
 			}
-		case s.joined == 0:
+		case s.joinRevision == 0: // not in the queue
 			s, err = c.join(ctx, r, q, s, l)
-		case !s.aheadKnown:
+		case !s.aheadKnown: // the last read missed the waiters ahead
 			s, err = c.readState(ctx, q)
-		case sub.observe(s) >= raftkv.ClaimTimeout:
+		case sub.observe(s) >= raftkv.ClaimTimeout: // the first waiter has not claimed its turn
 			s, err = c.skipFirst(ctx, q, s)
 		default:
 			return piton.Grant{}, c.keepWaiting(ctx, r.Lock, s, l, sub)

@@ -62,9 +62,9 @@ type state struct {
 	term     uint64 // Raft term of the member that responded
 
 	// The remaining fields are read only for waiters.
-	joined     int64    // revision of the waiter's queue entry, or 0 if it has none
-	ahead      []string // keys of up to two entries before it, nearest first
-	aheadKnown bool     // false if the query's joined was out of date
+	joinRevision int64    // revision of the waiter's queue entry, or 0 if it has none
+	ahead        []string // keys of up to two entries before it, nearest first
+	aheadKnown   bool     // false if the query's joinRevision was out of date
 }
 
 // canGrant reports whether r's holder already has the lock or may take it now.
@@ -76,7 +76,7 @@ func (s state) canGrant(r piton.Request) bool {
 type query struct {
 	lock, holder string
 	isWaiter     bool
-	joined       int64 // last known value of state.joined
+	joinRevision int64 // last known value of state.joinRevision
 }
 
 // Positions of the operations in query.reads.
@@ -104,7 +104,7 @@ func (q query) reads() []clientv3.Op {
 		clientv3.OpGet(waitKey(q.lock, q.holder), clientv3.WithKeysOnly()),
 		// The waiter's own entry and the two before it, newest first.
 		clientv3.OpGet(begin, clientv3.WithRange(end), clientv3.WithKeysOnly(),
-			clientv3.WithMaxCreateRev(q.joined), clientv3.WithLimit(3),
+			clientv3.WithMaxCreateRev(q.joinRevision), clientv3.WithLimit(3),
 			clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend)))
 }
 
@@ -129,11 +129,11 @@ func (q query) parse(resp *clientv3.TxnResponse) (s state, err error) {
 		return s, nil
 	}
 	if kv := firstKV(results[readOwnEntry]); kv != nil {
-		s.joined = kv.CreateRevision
+		s.joinRevision = kv.CreateRevision
 	}
 	for i, kv := range results[readEntriesAhead].GetResponseRange().GetKvs() {
 		switch {
-		case kv.CreateRevision == s.joined:
+		case kv.CreateRevision == s.joinRevision:
 			s.aheadKnown = i == 0
 		case len(s.ahead) < 2:
 			s.ahead = append(s.ahead, string(kv.Key))

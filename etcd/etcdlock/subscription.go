@@ -54,7 +54,7 @@ func (sub *subscription) snapshot() (last state, isTurn bool) {
 
 // observe records s and returns how long the first waiter has left the lock unclaimed. It
 // ignores a state that is older than what the subscription already knows.
-func (sub *subscription) observe(s state) time.Duration {
+func (sub *subscription) observe(s state) (unclaimedFor time.Duration) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	if s.revision < max(sub.last.revision, sub.freedAt) {
@@ -103,7 +103,7 @@ func (sub *subscription) onRead(s state) {
 	sub.observe(s)
 	switch {
 	case s.Held.IsHeldBy(sub.holder):
-	case s.joined == 0: // skipped or expired, so it must rejoin
+	case s.joinRevision == 0: // skipped or expired, so it must rejoin
 		sub.hints.Send(raftkv.PollSoon)
 	case s.IsTurnOf(waitKey(sub.lock, sub.holder)):
 		sub.mu.Lock()

@@ -106,12 +106,12 @@ func (w *watcher) handle(key string, resp clientv3.WatchResponse, open bool) wat
 // reread reads the state of a queued waiter and moves the watches accordingly.
 func (w *watcher) reread(ctx context.Context) error {
 	last, _ := w.sub.snapshot()
-	if last.joined == 0 {
+	if last.joinRevision == 0 {
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	q := query{lock: w.sub.lock, holder: w.sub.holder, isWaiter: true, joined: last.joined}
+	q := query{lock: w.sub.lock, holder: w.sub.holder, isWaiter: true, joinRevision: last.joinRevision}
 	s, err := w.c.readState(readCtx, q)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (w *watcher) reread(ctx context.Context) error {
 
 // keysAhead returns the keys to watch in state s, nearest first.
 func (w *watcher) keysAhead(s state) []string {
-	if s.joined == 0 || !s.aheadKnown {
+	if s.joinRevision == 0 || !s.aheadKnown {
 		return nil
 	}
 	keys := append(slices.Clone(s.ahead), lockKey(w.sub.lock))

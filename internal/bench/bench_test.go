@@ -27,7 +27,7 @@ func report(t *testing.T, name, text string) {
 	t.Helper()
 	t.Logf("%s\n%s", name, text)
 	if *write {
-		docpage.Keep(t, "../../docs/benchmarks.md", name, text, true)
+		docpage.Check(t, "../../docs/benchmarks.md", name, text, true)
 	}
 }
 

@@ -12,25 +12,25 @@ import (
 	"testing"
 )
 
-// Keep fails the test if the named section of page differs from table. If write is set, it
+// Check fails the test if the named section of page differs from want. If write is set, it
 // updates the page instead.
-func Keep(tb testing.TB, page, name, table string, write bool) {
+func Check(tb testing.TB, page, name, want string, write bool) {
 	tb.Helper()
 	text, err := os.ReadFile(page)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	before, rest, found := strings.Cut(string(text), "<!-- "+name)
-	how, rest, begun := strings.Cut(rest, " -->\n")
-	old, after, ended := strings.Cut(rest, "<!-- end -->\n")
+	command, rest, begun := strings.Cut(rest, " -->\n")
+	got, after, ended := strings.Cut(rest, "<!-- end -->\n")
 	switch {
 	case !found || !begun || !ended:
 		tb.Fatalf("%s has no section %s: want a line <!-- %s --> and then <!-- end -->", page, name, name)
-	case old == table:
+	case got == want:
 	case !write:
-		tb.Errorf("%s: section %s is out of date; run%s", page, name, how)
+		tb.Errorf("%s: section %s is out of date; run%s", page, name, command)
 	default:
-		text := before + "<!-- " + name + how + " -->\n" + table + "<!-- end -->\n" + after
+		text := before + "<!-- " + name + command + " -->\n" + want + "<!-- end -->\n" + after
 		if err := os.WriteFile(page, []byte(text), 0o666); err != nil {
 			tb.Fatal(err)
 		}

@@ -121,6 +121,6 @@ func report(t *testing.T, cells [][]string) {
 	}
 	t.Log("\n" + table)
 	if *write && !t.Failed() {
-		docpage.Keep(t, "../../docs/lab.md", "peers", table, true)
+		docpage.Check(t, "../../docs/lab.md", "peers", table, true)
 	}
 }

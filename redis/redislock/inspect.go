@@ -30,7 +30,7 @@ func (c *Coordinator) Get(ctx context.Context, lock string) (piton.Held, bool, e
 // locks that are acquired or released meanwhile.
 //
 // If a Cluster primary is down, List returns an error together with the locks on the other
-// primaries. These have only their Lock field set if the Cluster has stopped serving reads.
+// primaries. Locks that cannot be read are listed by name only.
 func (c *Coordinator) List(ctx context.Context, prefix string, limit int) ([]piton.Held, error) {
 	names, anyScanned, scanErr := c.scan(ctx, prefix)
 	var list []piton.Held

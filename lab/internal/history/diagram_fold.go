@@ -9,7 +9,7 @@ import (
 
 const (
 	maxUnfoldedRows = 48 // diagrams up to this length are not folded
-	maxPerStyle     = 6  // violations, rejections and timeouts to keep, each
+	maxPerStyle     = 6  // violations, rejections and failed calls to keep, each
 	previewRows     = 8  // rows to keep if nothing notable happened
 )
 

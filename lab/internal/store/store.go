@@ -72,7 +72,7 @@ func (s *Store) exec(ctx context.Context, statement string, args ...any) error {
 
 // MigrateGuard creates the guard's tables and reports whether they were missing.
 func (s *Store) MigrateGuard(ctx context.Context) (created bool, err error) {
-	_, _, err = s.Guard.Mark(ctx, s.prefix) // any other cause also makes Migrate fail
+	_, _, err = s.Guard.Mark(ctx, s.prefix) // treat a failed read as missing tables
 	return err != nil, s.Guard.Migrate(ctx)
 }
 

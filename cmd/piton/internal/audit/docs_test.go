@@ -29,7 +29,7 @@ func TestPageShowsTheChecklist(t *testing.T) {
 			table += fmt.Sprintf("| %s | %s | %s |\n", i.ID, i.Title, cmp.Or(strings.Join(in, ", "), "by hand"))
 		}
 	}
-	docpage.Keep(t, "../../../../docs/audit.md", "checklist", table, *write)
+	docpage.Check(t, "../../../../docs/audit.md", "checklist", table, *write)
 }
 
 func TestPageShowsTheServerChecks(t *testing.T) {
@@ -48,7 +48,7 @@ func TestPageShowsTheServerChecks(t *testing.T) {
 		section(b.Name, check.Rules(b.Name))
 	}
 	section("Tables", check.Describe(tableRules))
-	docpage.Keep(t, "../../../../docs/server-checks.md", "checks", page.String()+"\n"+links.String()+"\n", *write)
+	docpage.Check(t, "../../../../docs/server-checks.md", "checks", page.String()+"\n"+links.String()+"\n", *write)
 }
 
 func codeCell(text string) string {

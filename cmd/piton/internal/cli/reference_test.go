@@ -31,7 +31,7 @@ func TestCLIReference(t *testing.T) {
 		"exit codes":  exitCodeTable(),
 		"environment": environmentTable(commands),
 	} {
-		docpage.Keep(t, "../../../../docs/cli.md", name, text, *writeReference)
+		docpage.Check(t, "../../../../docs/cli.md", name, text, *writeReference)
 	}
 }
 
