@@ -22,7 +22,7 @@ func quick() bool { return *rounds == 1 }
 
 func TestMain(m *testing.M) { os.Exit(servertest.Main(m)) }
 
-// report puts a table into the page, between the marks of that name.
+// report writes a table to the benchmarks page, between the markers with the given name.
 func report(t *testing.T, name, text string) {
 	t.Helper()
 	t.Logf("%s\n%s", name, text)
@@ -38,8 +38,8 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// freeLocks is the table of locks that are acquired and released one after the other,
-// against the first variant.
+// freeLocks measures sequential, uncontended acquire and release. It returns a table with the
+// first variant as the baseline.
 func freeLocks(t *testing.T, variants []variant) string {
 	t.Helper()
 	all, err := measure(t.Context(), *rounds, *ops, 1, variants)

@@ -19,14 +19,14 @@ func consulClient(t *testing.T, addr string) *api.Client {
 	return c
 }
 
-// Free locks in one Consul, and locks that two want.
+// Measures uncontended locks and handoff between two clients on one Consul server.
 func TestLongConsul(t *testing.T) {
 	addr := servertest.StartConsul(t).Addr()
 	c := consulClient(t, addr)
 	co, err := consullock.New(c)
 	must(t, err)
 	l := locker(t, co)
-	newSession := func() (string, error) { // without lock-delay, which the client has no method for
+	newSession := func() (string, error) { // the client's own method cannot disable lock-delay
 		var answer struct{ ID string }
 		_, err := c.Raw().Write("/v1/session/create", map[string]any{
 			"TTL": "600s", "Behavior": "delete", "LockDelay": "0s", "NodeChecks": []string{}, "Checks": []string{},

@@ -26,7 +26,7 @@ func session(t *testing.T, c *clientv3.Client) *concurrency.Session {
 	return s
 }
 
-// Free locks in one etcd, and locks that two want.
+// Measures uncontended locks and handoff between two clients on one etcd server.
 func TestLongEtcd(t *testing.T) {
 	addr := servertest.StartEtcd(t).Endpoint()
 	c := etcdClient(t, addr)

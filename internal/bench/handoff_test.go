@@ -20,16 +20,16 @@ import (
 	"github.com/redis/rueidis/rueidislock"
 )
 
-// contenders are many who want one lock at the same time.
+// contenders are clients of one implementation that compete for a lock.
 type contenders struct {
 	name string
-	// client makes what the n-th of them locks with: take waits until it has the lock.
+	// client creates the nth client. take blocks until it has acquired the lock.
 	client func(t *testing.T, n int) (take func(ctx context.Context, lock string) (release func() error, err error))
 }
 
-const hold = 20 * time.Millisecond // how long each has the lock
+const hold = 20 * time.Millisecond // how long each client holds the lock
 
-// contending is how long they contend while it counts.
+// contending returns the length of the measured period.
 func contending() time.Duration {
 	if quick() {
 		return 200 * time.Millisecond
@@ -37,16 +37,16 @@ func contending() time.Duration {
 	return 2500 * time.Millisecond
 }
 
-// handOff is what a round of contention has shown.
+// handOff is the result of one round of contention.
 type handOff struct {
-	median   time.Duration // from the beginning of a release to the next one's having the lock; 0: never
-	requests float64       // that the server has got for each
-	starved  int           // contenders who never had it
+	median   time.Duration // from the start of a release to the next acquisition; 0 if none
+	requests float64       // received by the server per handoff
+	starved  int           // clients that never acquired the lock
 }
 
-// run lets them contend until the time is over and the lock was handed over at least once,
-// which not every peer comes to: a waiter of theirs may miss that the lock is free. Each comes back when the next one has the lock, so that it is always handed to another. What
-// happens before everybody can have been served does not count: connections are made meanwhile.
+// run measures handoffs after a warm-up in which the clients connect. A client contends again only
+// after another has acquired the lock, so every acquisition is a handoff. A round may time out
+// without any, because waiters in some libraries can miss a release.
 func (c contenders) run(t *testing.T, lock string, many int, sent func() int) handOff {
 	t.Helper()
 	takes := make([]func(context.Context, string) (func() error, error), many)
@@ -61,7 +61,7 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 	var gaps []time.Duration
 	before, after, counting := 0, 0, false
 	served := make([]bool, many)
-	next := make(chan struct{}) // closed when another has the lock
+	next := make(chan struct{}) // closed at the next acquisition
 	var all sync.WaitGroup
 	for n, take := range takes {
 		all.Go(func() {
@@ -80,7 +80,7 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 				case counting:
 					gaps = append(gaps, now.Sub(released))
 					if now.Sub(began) >= warm+contending() {
-						after = sent() // those who give up now send something, too
+						after = sent() // before cancel, which causes more requests
 						cancel()
 					}
 				case now.Sub(began) >= warm:
@@ -113,7 +113,7 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 		}
 		return handOff{starved: many}
 	}
-	if after == 0 { // the time was over before
+	if after == 0 { // the round timed out
 		after = sent()
 	}
 	h := handOff{requests: float64(after-before) / float64(len(gaps))}
@@ -127,8 +127,8 @@ func (c contenders) run(t *testing.T, lock string, many int, sent func() int) ha
 	return h
 }
 
-// handOffs is the table of several contenders. sent counts the requests that the server has
-// got; nil: it cannot be asked.
+// handOffs returns a table that compares the variants under contention. sent returns the server's
+// request count, and is nil if that is unavailable.
 func handOffs(t *testing.T, variants []contenders, contenderCounts []int, sent func() int) string {
 	counts := sent != nil
 	if !counts {
@@ -150,8 +150,9 @@ func handOffs(t *testing.T, variants []contenders, contenderCounts []int, sent f
 			starved := 0
 			for round := range min(*rounds, 3) {
 				var h handOff
-				t.Run(fmt.Sprintf("%s %d %d", v.name, many, round), func(t *testing.T) { // which closes its clients
-					h = v.run(t, t.Name(), many, sent) // a lock of its own: who is cut off may leave one behind
+				// The subtest closes its clients when it ends.
+				t.Run(fmt.Sprintf("%s %d %d", v.name, many, round), func(t *testing.T) {
+					h = v.run(t, t.Name(), many, sent) // a new lock, in case the last one leaked
 				})
 				if h.median > 0 {
 					medians, requests = append(medians, float64(h.median.Microseconds())/1000), append(requests, h.requests)
@@ -179,7 +180,7 @@ func byPiton(l *piton.Locker) func(ctx context.Context, lock string) (func() err
 	}
 }
 
-// sharedClient is a client that all contenders share.
+// sharedClient makes all contenders share one client.
 func sharedClient[C any](make func(t *testing.T, n int) C) func(t *testing.T, n int) C {
 	var shared C
 	return func(t *testing.T, n int) C {
@@ -190,16 +191,17 @@ func sharedClient[C any](make func(t *testing.T, n int) C) func(t *testing.T, n 
 	}
 }
 
-// Many want one lock on one Redis, each by a client of its own, as processes have them.
+// Measures handoff on one Redis server. Each contender has its own client, like a separate
+// process.
 func TestLongHandOffOnRedis(t *testing.T) {
 	addr := servertest.StartRedis(t, "--appendonly", "no").Addr()
 	admin := goRedis(t, addr)
-	sent := func() int { // one read for each request, unless a client sends several together
+	sent := func() int { // one socket read per request, unless the client pipelines
 		info, err := admin.InfoMap(t.Context(), "stats", "commandstats").Result()
 		must(t, err)
 		n, err := strconv.Atoi(info["Stats"]["total_reads_processed"])
 		must(t, err)
-		pings := 0 // rueidis sends one a second on each connection, of which it has several
+		pings := 0 // rueidis pings each of its connections once a second
 		_, _ = fmt.Sscanf(info["Commandstats"]["cmdstat_ping"], "calls=%d", &pings)
 		return n - pings
 	}
@@ -208,7 +210,7 @@ func TestLongHandOffOnRedis(t *testing.T) {
 	ofRueidis := func(t *testing.T, _ int) taker {
 		l, err := rueidislock.NewLocker(rueidislock.LockerOption{
 			ClientOption: rueidis.ClientOption{InitAddress: []string{addr}}, KeyMajority: 1, NoLoopTracking: true, KeyValidity: ttl,
-			TryNextAfter: time.Second, // which also bounds a request
+			TryNextAfter: time.Second, // also the request timeout
 		})
 		must(t, err)
 		t.Cleanup(l.Close)

@@ -22,12 +22,12 @@ import (
 // holder takes a lock and keeps it. lost is closed if it is lost, and free releases it.
 type holder func(t *testing.T, lock string) (lost <-chan struct{}, free func())
 
-// held is what keeping many leases has cost.
+// held is the measured cost of holding many leases.
 type held struct {
-	cpu        time.Duration // of client and server while they were renewed
-	perRenewal float64       // µs of it
-	bytes      float64       // of the client's heap and stacks, for each lease
-	goroutines float64       // for each lease
+	cpu        time.Duration // client and server CPU time during the renewals
+	perRenewal float64       // CPU time in µs
+	bytes      float64       // client heap and stack per lease
+	goroutines float64       // per lease
 	lost       int
 	othersTail time.Duration // p99 of another client's GET meanwhile
 }
@@ -75,7 +75,7 @@ func keep(t *testing.T, addr string, take holder, heartbeat time.Duration) held 
 	return h
 }
 
-// each calls f for every lease, by 64 workers.
+// each calls f for every lease, using 64 workers.
 func each(f func(n int)) {
 	var all sync.WaitGroup
 	for w := range 64 {
@@ -100,7 +100,7 @@ func serverCPU(t *testing.T, admin *redis.Client) (total time.Duration) {
 	return total
 }
 
-// Many leases that one process holds at the same time.
+// Measures the cost of holding many leases in one process.
 func TestLongManyLeases(t *testing.T) {
 	ttl := 3 * time.Second
 	if *leases > 1000 {
@@ -121,13 +121,13 @@ func TestLongManyLeases(t *testing.T) {
 		{"rueidislock", func(t *testing.T, addr string) holder {
 			l, err := rueidislock.NewLocker(rueidislock.LockerOption{
 				ClientOption: rueidis.ClientOption{InitAddress: []string{addr}}, KeyMajority: 1, NoLoopTracking: true, KeyValidity: ttl, ExtendInterval: heartbeat,
-				TryNextAfter: time.Second, // which also bounds a request
+				TryNextAfter: time.Second, // also the request timeout
 			})
 			must(t, err)
 			t.Cleanup(l.Close)
 			return func(t *testing.T, lock string) (<-chan struct{}, func()) {
 				ctx, cancel, err := l.TryWithContext(context.Background(), lock)
-				for tries := 0; err != nil && tries < 10; tries++ { // no answer in time, and the lock may be taken
+				for tries := 0; err != nil && tries < 10; tries++ { // a timeout may leave it held
 					ctx, cancel, err = l.TryWithContext(context.Background(), fmt.Sprint(lock, " again ", tries))
 				}
 				must(t, err)

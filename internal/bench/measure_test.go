@@ -25,8 +25,7 @@ type sample struct {
 	processCPU float64 // µs per operation
 }
 
-// measure runs all variants in each round, in another order each time. The first of
-// them is the baseline.
+// measure runs all variants in each round, varying their order. The first variant is the baseline.
 func measure(ctx context.Context, rounds, ops, workers int, variants []variant) (map[string][]sample, error) {
 	all := map[string][]sample{}
 	for round := range rounds + 1 {
@@ -36,7 +35,7 @@ func measure(ctx context.Context, rounds, ops, workers int, variants []variant) 
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", v.name, err)
 			}
-			if round > 0 { // the first one warms up
+			if round > 0 { // round 0 is a warm-up
 				all[v.name] = append(all[v.name], s)
 			}
 		}
@@ -83,8 +82,7 @@ func (v variant) run(ctx context.Context, ops, workers int) (sample, error) {
 	}, nil
 }
 
-// ratios are those of a figure to the baseline's in the same round: their median, and the
-// least and greatest.
+// ratios formats the median, minimum and maximum of a metric's per-round ratio to the baseline.
 func ratios(all map[string][]sample, name, baseline string, figure func(sample) float64) string {
 	var list []float64
 	for i, s := range all[name] {
@@ -112,7 +110,7 @@ func table(head string, rows [][]string) string {
 	return b.String()
 }
 
-// median is that of the rounds' medians.
+// median returns the median of the rounds' medians.
 func median(samples []sample) time.Duration {
 	list := make([]time.Duration, 0, len(samples))
 	for _, s := range samples {

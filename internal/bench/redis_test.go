@@ -44,7 +44,7 @@ func pitonOnRedis(t *testing.T, addr string, opts ...piton.Option) *piton.Locker
 	return locker(t, c, opts...)
 }
 
-// The baseline: what a lock with a token needs at least.
+// The baseline is a minimal lock with a fencing token.
 var (
 	baselineLock   = redis.NewScript("if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return redis.call('INCR', KEYS[2]) end return 0")
 	baselineUnlock = redis.NewScript("if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0")
@@ -108,8 +108,7 @@ func inGoroutine(ctx context.Context, f func(ctx context.Context) error) error {
 	}
 }
 
-// Free locks on one Redis, acquired and released: one after the other, and by many at
-// the same time.
+// Measures uncontended acquire and release on one Redis server, sequentially and concurrently.
 func TestLongFreeLockOnRedis(t *testing.T) {
 	addr := servertest.StartRedis(t, "--appendonly", "no").Addr()
 	bare, bareRueidis := goRedis(t, addr), rueidisClient(t, addr)
@@ -123,7 +122,7 @@ func TestLongFreeLockOnRedis(t *testing.T) {
 	sync := redsync.New(goredis.NewPool(goRedis(t, addr)))
 	rueidisLocker, err := rueidislock.NewLocker(rueidislock.LockerOption{
 		ClientOption: rueidis.ClientOption{InitAddress: []string{addr}}, KeyMajority: 1, NoLoopTracking: true, KeyValidity: ttl,
-		TryNextAfter: time.Second, // which also bounds a request
+		TryNextAfter: time.Second, // also the request timeout
 	})
 	must(t, err)
 	t.Cleanup(rueidisLocker.Close)

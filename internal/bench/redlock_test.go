@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// everywhere makes the same call on all servers at the same time and waits for all.
+// everywhere calls f concurrently for all servers and waits for the results.
 func everywhere(clients []redis.UniversalClient, f func(c redis.UniversalClient) error) error {
 	errs := make(chan error, len(clients))
 	for _, c := range clients {
@@ -30,7 +30,7 @@ func everywhere(clients []redis.UniversalClient, f func(c redis.UniversalClient)
 	return failed
 }
 
-// Free locks on five Redis masters: all healthy, one that hangs, one that is dead.
+// Measures uncontended locks on five Redis servers: all healthy, with one hung and with one down.
 func TestLongRedlock(t *testing.T) {
 	var servers []*servertest.Redis
 	for range 5 {
@@ -99,7 +99,7 @@ func TestLongRedlock(t *testing.T) {
 		fault.begin(t)
 		for _, v := range healthy {
 			few := 40
-			if v.name == "redsync" { // waits for its own time limits
+			if v.name == "redsync" { // waits for its timeouts
 				few = 2
 			}
 			before := runtime.NumGoroutine()

@@ -17,8 +17,7 @@ import (
 
 const writers = 16
 
-// accounts is a database with a row for each writer, marks, and the ways to add to a
-// balance.
+// accounts is a database with account rows for the writers and the guard's tables.
 type accounts struct {
 	pool  *pgxpool.Pool
 	db    *sql.DB
@@ -58,7 +57,7 @@ func newAccounts(t *testing.T, server *servertest.Postgres, synchronous string) 
 	return a
 }
 
-// ofOne is one fence for all writers, ofEach one for each.
+// ofOne gives all writers the same fence. ofEach gives each its own.
 func ofOne(int) piton.Fence { return ofEach(0) }
 
 func ofEach(w int) piton.Fence {
@@ -75,7 +74,7 @@ const (
 	sqlTransaction   = "**piton**, sqlguard.Tx"
 )
 
-// variants are the ways, under the fence that each writer has.
+// variants returns the ways to update a balance. fence returns the fence of writer w.
 func (a *accounts) variants(fence func(w int) piton.Fence) []variant {
 	inTx := func(ctx context.Context, tx pgx.Tx, w int) error {
 		_, err := tx.Exec(ctx, add, 1, w)
@@ -137,15 +136,15 @@ func (a *accounts) variants(fence func(w int) piton.Fence) []variant {
 	}
 }
 
-// onDisk starts a server that waits for the disk, since what a commit costs is the point here.
+// onDisk starts a server with durable commits, since their cost is what is being measured.
 func onDisk(t *testing.T) *servertest.Postgres {
 	t.Helper()
 	t.Setenv("TMPDIR", "/var/tmp")
 	return servertest.StartPostgres(t, "-c", "fsync=on", "-c", "full_page_writes=on", "-c", "shared_buffers=128MB")
 }
 
-// Writes to PostgreSQL with and without a fence, one at a time, and by sixteen at
-// once under one lock and under one each.
+// Measures PostgreSQL writes with and without a fence: one writer, then sixteen that share a lock
+// or have one each.
 func TestLongFencedWrites(t *testing.T) {
 	server := onDisk(t)
 	var text string
@@ -178,8 +177,8 @@ func TestLongFencedWrites(t *testing.T) {
 	report(t, "fenced-writes", text)
 }
 
-// transfers are what is done under a lock for real: two balances are read, and one unit is
-// moved between them. Each is compared with the variant before it that has no fence.
+// transfers returns variants of a realistic transaction, which reads two balances and moves one
+// unit between them. Each fenced variant is compared with the preceding unfenced one.
 func (a *accounts) transfers(fence func(w int) piton.Fence) []variant {
 	byPgx := func(ctx context.Context, tx pgx.Tx, w int) error {
 		return transfer(w, func(id int) (balance int64, err error) {
@@ -223,7 +222,7 @@ func (a *accounts) transfers(fence func(w int) piton.Fence) []variant {
 
 const balanceOf = "SELECT balance FROM accounts WHERE id = $1"
 
-// transfer uses two accounts of its own for each writer, so that none waits for another's row.
+// transfer uses a separate pair of accounts for each writer, to avoid row lock contention.
 func transfer(w int, balance func(id int) (int64, error), add func(amount, id int) error) error {
 	from, to := 2*w, 2*w+1
 	has, err := balance(from)
@@ -243,7 +242,7 @@ func transfer(w int, balance func(id int) (int64, error), add func(amount, id in
 	return add(1, to)
 }
 
-// Transactions of several statements, with a fence and without.
+// Measures multi-statement transactions with and without a fence.
 func TestLongFencedTransfers(t *testing.T) {
 	server := onDisk(t)
 	cells := map[string][]string{}

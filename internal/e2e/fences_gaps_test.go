@@ -71,7 +71,7 @@ func TestLongLedgerCoverageExcludesUnfencedPeriod(t *testing.T) {
 		ctx := t.Context()
 		s.exec(t, "CREATE TABLE more (k integer)")
 		must(t, fences.Install(ctx, sqlfence.Fence{Table: "more", Lock: "'more'", Mode: sqlfence.Enforce}))
-		s.exec(t, "UPDATE piton_ledger SET at_us = at_us - 3600000000") // it began an hour ago
+		s.exec(t, "UPDATE piton_ledger SET at_us = at_us - 3600000000") // backdate by an hour
 		s.exec(t, "UPDATE piton_fences SET since_us = since_us - 7200000000")
 		since := func() time.Duration {
 			t.Helper()
@@ -113,7 +113,7 @@ func TestLongFenceIsNewerThanATransaction(t *testing.T) {
 			return err
 		}
 		for _, m := range []sqlfence.Mode{sqlfence.Observe, sqlfence.Enforce} {
-			for _, table := range []string{"numbers", "more"} { // the first fence of the database, and another
+			for _, table := range []string{"numbers", "more"} { // the first fence, then a second
 				old, admitted := begin(), begin()
 				must(t, old.QueryRowContext(ctx, "SELECT COUNT(*) FROM others").Scan(new(int)), s.Admit(ctx, admitted, f))
 				must(t, fences.Install(ctx, sqlfence.Fence{Table: table, Lock: lockOfK(s.dialect), Mode: m}))
@@ -149,10 +149,10 @@ func TestLongFenceObserveDoesNotBlock(t *testing.T) {
 	}
 	fencedOn(t, backends, sqlfence.Observe, func(t *testing.T, s *sqlStore, _ *sqlfence.Fences) {
 		if s.dialect == sqlguard.SQLite {
-			return // has one writer
+			return // SQLite has only one writer
 		}
 		ctx := t.Context()
-		next := func(id int) { // of the records
+		next := func(id int) { // sets the next record ID
 			if s.dialect == sqlguard.Postgres {
 				s.exec(t, fmt.Sprintf("SELECT setval(pg_get_serial_sequence('piton_refusals', 'id'), %d)", id-1))
 				return

@@ -14,7 +14,7 @@ import (
 	"github.com/pitonlock/piton/sqlguard"
 )
 
-// catalog is the schema as text: tables, functions and triggers.
+// catalog returns the schema's tables, functions and triggers as text.
 func (s *sqlStore) catalog(tb testing.TB) string {
 	tb.Helper()
 	query := map[sqlguard.Dialect]string{
@@ -66,7 +66,7 @@ func TestLongFenceInstallIsAtomic(t *testing.T) {
 			"backslash":                   enforce("accounts", `'a\'`),
 			"has several values":          enforce("accounts", "'a', 'b'"),
 			"evaluate it: ":               enforce("accounts", "COUNT(*)"),
-			"database cannot":             enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "ctid", sqlguard.MySQL: "_rowid", sqlguard.SQLite: "rowid"}[s.dialect]), // which triggers do not have
+			"database cannot":             enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "ctid", sqlguard.MySQL: "_rowid", sqlguard.SQLite: "rowid"}[s.dialect]), // not visible to triggers
 			"belongs to Piton":            enforce("piton_marks", "'x'"),
 			"it is ":                      enforce("accounts", map[sqlguard.Dialect]string{sqlguard.Postgres: "now()", sqlguard.MySQL: "x'ff'", sqlguard.SQLite: "x'ff'"}[s.dialect]),
 			map[sqlguard.Dialect]string{sqlguard.Postgres: "does not exist", sqlguard.MySQL: "write CONCAT(", sqlguard.SQLite: "there is no column"}[s.dialect]: enforce("accounts", `'account:' || "no_such_one"`),
@@ -81,7 +81,7 @@ func TestLongFenceInstallIsAtomic(t *testing.T) {
 				t.Fatalf("%+.80v changed the schema\nfrom %s\nto   %s", f, before, after)
 			}
 		}
-		// What fails in the middle is undone.
+		// An installation that fails partway is reverted.
 		half, cancel := context.WithCancel(t.Context())
 		cancel()
 		if err := fences.Install(half, enforce("numbers", "'x'")); err == nil {
@@ -128,7 +128,7 @@ func TestLongFenceConcurrentInstall(t *testing.T) {
 	})
 }
 
-// A node of a Galera cluster takes a fence like any other server.
+// A fence can be installed on a Galera cluster node.
 func TestLongFenceOnGalera(t *testing.T) {
 	library := "/usr/lib/galera/libgalera_smm.so"
 	if isMySQL {
@@ -180,7 +180,7 @@ func TestLongFenceWithoutPrivileges(t *testing.T) {
 			s.exec(t, `CREATE USER IF NOT EXISTS piton_maker@'127.0.0.1'`)
 			s.exec(t, `GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, CREATE ROUTINE, ALTER ROUTINE ON `+databaseOf(t, s)+`.* TO piton_maker@'127.0.0.1'`)
 		default:
-			return // has no users
+			return // SQLite has no users
 		}
 		before := s.catalog(t)
 		fences, err := sqlfence.New(b.open(t, withUser(t, dsn, "piton_maker")).db, s.dialect)
@@ -262,7 +262,7 @@ func TestLongFenceInstallationIsKilled(t *testing.T) {
 	})
 }
 
-// Tables and locks may be called anything.
+// Table and lock names may contain special characters.
 func TestLongFenceOnOddNames(t *testing.T) {
 	each(t, func(t *testing.T, b sqlBackend, _ string, s *sqlStore) {
 		quote, text := `"`, "varchar(600)"

@@ -128,7 +128,7 @@ func TestLongFenceEndsWithTheTransaction(t *testing.T) {
 		// A rejected Admit grants nothing, even if the caller ignores the error.
 		must(t, s.Seal(ctx, fence("n:k", 6, "i")))
 		tx = begin(false)
-		must(t, exec(tx, "SAVEPOINT s")) // without which PostgreSQL rejects all that follows
+		must(t, exec(tx, "SAVEPOINT s")) // an error aborts a PostgreSQL transaction
 		if err := s.Admit(ctx, tx, f); !errors.Is(err, piton.ErrStale) {
 			t.Errorf("Admit of a stale fence: %v", err)
 		}
@@ -268,7 +268,7 @@ func TestLongFenceModes(t *testing.T) {
 		}
 		wantPassed(0)
 		must(t, s.unfenced(ctx, "UPDATE numbers SET v = 2"), s.unfenced(ctx, "DELETE FROM numbers"), s.unfenced(ctx, "INSERT INTO numbers VALUES ('k', 3), ('l', 4)"))
-		wantPassed(3 + map[sqlguard.Dialect]int{sqlguard.SQLite: 1}[s.dialect]) // which records each row
+		wantPassed(3 + map[sqlguard.Dialect]int{sqlguard.SQLite: 1}[s.dialect]) // one per row
 		records, err := fences.Records(ctx, "numbers", 0)
 		must(t, err)
 		last := records[len(records)-1]

@@ -227,7 +227,7 @@ func (w writePath) check(t *testing.T, b sqlBackend) {
 	}
 }
 
-// values are the rows of things.
+// values returns the rows of the things table as text.
 func (s *sqlStore) values(t *testing.T) string {
 	t.Helper()
 	rows, err := s.db.QueryContext(t.Context(), "SELECT k, v, coalesce(owner, '-'), coalesce(spare, '-') FROM things ORDER BY k")
@@ -298,14 +298,14 @@ func TestLongFenceLooksUpNamesWhereItWasInstalled(t *testing.T) {
 			return nil
 		})
 		if s.dialect == sqlguard.MySQL {
-			must(t, err) // as the documentation of sqlfence says
+			must(t, err) // a documented limitation
 			return
 		}
 		wantNotAdmitted(t, "a session with tables of its own", err)
 	})
 }
 
-// One row has one lock, whatever the settings of the session.
+// A row's lock name must not depend on session settings.
 func TestLongFenceRejectsSessionDependentLocks(t *testing.T) {
 	each(t, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore) {
 		kind, lock, always, want := "date", "'day:' || day", "'day:' || to_char(day, 'YYYY-MM-DD')", "depends on session settings"
@@ -357,7 +357,7 @@ func TestLongFenceOnComputedColumns(t *testing.T) {
 		must(t, err)
 		for _, kind := range []string{"STORED", "VIRTUAL"} {
 			if kind == "VIRTUAL" && s.dialect == sqlguard.Postgres {
-				continue // from PostgreSQL 18 on
+				continue // requires PostgreSQL 18
 			}
 			table := "computed_" + kind
 			s.exec(t, "CREATE TABLE "+table+" (k varchar(9), v integer, lock_name varchar(20) GENERATED ALWAYS AS ("+lockOfK(s.dialect)+") "+kind+")")

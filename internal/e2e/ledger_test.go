@@ -65,8 +65,8 @@ func wantVerdicts(t *testing.T, fences *sqlfence.Fences, want string) *sqlfence.
 	return p
 }
 
-// Several writers for each holder, a holder that is frozen past its lease, rolled back
-// transactions and several locks in one: the ledger has each of them once.
+// The ledger stays accurate with several writers per holder, a holder frozen past its lease,
+// rollbacks and transactions under several locks.
 func TestLongLedgerWithFrozenHolder(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences) {
 		const holders, writers, writes = 3, 4, 5
@@ -111,7 +111,7 @@ func TestLongLedgerWithFrozenHolder(t *testing.T) {
 	})
 }
 
-// Each way in which a history can be broken by hand.
+// Verify detects each kind of manual tampering.
 func TestLongLedgerFindsBrokenHistories(t *testing.T) {
 	const entry = "INSERT INTO piton_ledger (at_us, fence, lock_name, token, holder, mark_token, mark_holder, who) SELECT at_us, 'numbers', 'n:k', %s, 'psql' FROM piton_ledger WHERE lock_name IS NULL"
 	deleteLastEntry := func(s *sqlStore, t *testing.T) {
@@ -207,7 +207,7 @@ func TestLongLedgerFindsBrokenHistories(t *testing.T) {
 func TestLongLedgerShowsAForgedAdmission(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, _ sqlBackend, _ string, s *sqlStore, fences *sqlfence.Fences) {
 		if s.dialect != sqlguard.Postgres {
-			return // triggers look at the mark once more
+			return // their triggers recheck the mark
 		}
 		ctx := t.Context()
 		must(t, s.Seal(ctx, fence("n:k", 5, "old")), s.Seal(ctx, fence("n:k", 7, "h")))
@@ -240,7 +240,7 @@ func TestLongLedgerReportsMissingCoverage(t *testing.T) {
 		if p := wantVerdicts(t, fences, "holds holds holds"); p.Seals != 0 || p.Writes != 1 {
 			t.Errorf("started late, it has %d seals and %d writes; want 0 and 1", p.Seals, p.Writes)
 		}
-		// The last fence does not take the ledger away with it.
+		// Uninstalling the last fence keeps the ledger.
 		must(t, fences.Uninstall(t.Context(), "numbers"), s.Seal(t.Context(), fence("n:k", 2, "h")))
 		if p := wantVerdicts(t, fences, "holds unknown unknown"); p.Seals != 1 || p.Writes != 1 {
 			t.Errorf("without a fence, it has %d seals and %d writes; want 1 and 1", p.Seals, p.Writes)
@@ -437,7 +437,7 @@ func TestLongLedgerIsInCommitOrder(t *testing.T) {
 func TestLongLedgerNeedsNoWriterPrivileges(t *testing.T) {
 	ledgered(t, sqlfence.Enforce, func(t *testing.T, b sqlBackend, dsn string, s *sqlStore, fences *sqlfence.Fences) {
 		switch {
-		case b.isAlternateDriver() || b.dialect == sqlguard.SQLite: // which has no users
+		case b.isAlternateDriver() || b.dialect == sqlguard.SQLite: // SQLite has no users
 			return
 		case b.dialect == sqlguard.Postgres:
 			s.exec(t, `DO $$ BEGIN CREATE ROLE piton_writer LOGIN; EXCEPTION WHEN duplicate_object OR unique_violation THEN NULL; END $$`)

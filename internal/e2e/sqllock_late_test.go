@@ -73,7 +73,7 @@ func TestLongSQLLockClockSetBackDuringRenewal(t *testing.T) {
 	c.db.SetMaxOpenConns(1)
 	g, err := c.Acquire(t.Context(), piton.Request{Lock: "a", Holder: "h", TTL: time.Minute})
 	must(t, err)
-	_, err = c.Renew(t.Context(), g) // its statements are prepared from now on
+	_, err = c.Renew(t.Context(), g) // prepares the renewal statements
 	must(t, err)
 	clock.Set(t, time.Hour)
 	var packets atomic.Int64

@@ -79,7 +79,7 @@ func checkNamesAreExact(t *testing.T, b sqlBackend, dsn, condition string) {
 	}
 }
 
-// inPostgres makes a database with these options.
+// inPostgres returns a function that creates a database with the given options.
 func inPostgres(options string) func(t *testing.T) (dsn string) {
 	return func(t *testing.T) string {
 		db := servertest.SharedPostgres(t).NewDatabase(t)

@@ -53,7 +53,7 @@ func TestLongSQLLockHasOneTableInADatabase(t *testing.T) {
 		exec(own)
 		wantLine(t, "two tables within reach", nightly.Migrate(ctx), "piton_nightly.piton_locks", "public.piton_locks", "drop")
 
-		for range 10 { // both begin in the same moment
+		for range 10 { // both roles migrate concurrently
 			exec("DROP TABLE IF EXISTS public.piton_locks, public.piton_floor, piton_nightly.piton_locks, piton_nightly.piton_floor")
 			var both sync.WaitGroup
 			for _, one := range []sqlClient{c, nightly} {

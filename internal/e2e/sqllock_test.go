@@ -136,7 +136,7 @@ func TestLongSQLLockSharesFileWithSQLiteLock(t *testing.T) {
 	}
 }
 
-// Rows that have been free for long are deleted, and their tokens do not return.
+// Rows of long-released locks are deleted, and their tokens are not reused.
 func TestLongSQLLockDeletesOldRows(t *testing.T) {
 	eachSQLLock(t, func(t *testing.T, b sqlBackend, _ string, c sqlClient) {
 		take := func(lock string) piton.Grant {
@@ -197,7 +197,7 @@ func TestLongSQLLockSetupErrors(t *testing.T) {
 				t.Errorf("without tables: %v", err)
 			}
 			var all sync.WaitGroup
-			for range 6 { // several processes at once, and again
+			for range 6 { // concurrent and repeated migrations
 				all.Go(func() {
 					if err := c.Migrate(t.Context()); err != nil {
 						t.Error(err)

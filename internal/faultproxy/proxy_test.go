@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-const soon = 60 * time.Millisecond // within which nothing must arrive
+const soon = 60 * time.Millisecond // how long to wait when expecting no data
 
-// server is the real other end: the test reads and writes its connections.
+// server is the proxy's upstream. The test reads and writes its connections directly.
 type server struct {
 	net.Listener
 	conns chan net.Conn
@@ -56,7 +56,7 @@ func dial(t *testing.T, addr string) net.Conn {
 	return conn
 }
 
-// accepted is the server's end of the connection.
+// accepted returns the server's end of the connection.
 func (s *server) accepted(t *testing.T) net.Conn {
 	t.Helper()
 	select {
@@ -69,7 +69,7 @@ func (s *server) accepted(t *testing.T) net.Conn {
 	}
 }
 
-// pair is a proxy with one connection through it.
+// pair returns a proxy and both ends of a connection through it.
 func pair(t *testing.T) (p *Proxy, client, far net.Conn) {
 	t.Helper()
 	s := serve(t)
@@ -155,7 +155,7 @@ func TestHoleDeliversLate(t *testing.T) {
 	bothWays(t, func(t *testing.T, p *Proxy, dir Direction, from, to net.Conn) {
 		p.Set(dir, Hole)
 		send(t, from, "late")
-		must(t, from.Close()) // has given up
+		must(t, from.Close()) // the sender gives up
 		expectNothing(t, to)
 		p.Heal()
 		expect(t, to, "late")
@@ -178,7 +178,7 @@ func TestDropLoses(t *testing.T) {
 	})
 }
 
-// arrivals tells of bytes that have arrived at the proxy.
+// arrivals returns a channel that reports the data reaching the proxy.
 func arrivals(p *Proxy) <-chan string {
 	arrived := make(chan string, 100)
 	p.OnData(func(_ Direction, data []byte) { arrived <- string(data) })
@@ -252,7 +252,7 @@ func TestRefusedConnectionIsReset(t *testing.T) {
 	must(t, s.Close())
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", p.Addr())
 	if errors.Is(err, syscall.ECONNRESET) {
-		return // faster than dialing
+		return // the reset arrived before the dial returned
 	}
 	must(t, err)
 	defer conn.Close()
@@ -303,7 +303,7 @@ func TestCloseLeavesNoGoroutine(t *testing.T) {
 			t.Errorf("mode %v: the proxy accepts after Close", mode)
 		}
 	}
-	// A goroutine that has told that it is done may still take a moment to end.
+	// A goroutine may take a moment to exit after it signals completion.
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > before; <-tick.C {

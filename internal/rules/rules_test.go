@@ -59,7 +59,7 @@ func readFiles(t *testing.T, extensions ...string) map[string]string {
 			return err
 		}
 		if d.IsDir() && path != root && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata") {
-			return filepath.SkipDir // testdata has examples of what is wrong
+			return filepath.SkipDir // testdata breaks the rules on purpose
 		}
 		if !slices.Contains(extensions, filepath.Ext(path)) {
 			return nil
@@ -139,7 +139,7 @@ func TestFilesAreShort(t *testing.T) {
 	}
 }
 
-// A sleep is a guess about time, except in a synctest bubble, where it is exact.
+// Sleeping makes tests flaky, except in a synctest bubble, where time is simulated.
 func TestTestsDoNotSleep(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.test() && !slices.Contains(s.imports(), "testing/synctest") && calls(s.ast, "time", "Sleep") {
@@ -148,8 +148,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 	}
 }
 
-// NoSharedClock: what is never turned into a number cannot be compared with
-// another machine's time.
+// NoSharedClock: a time that is never converted to a number cannot be compared across machines.
 func TestNoWallClockReads(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.test() || strings.HasPrefix(s.path, "cmd/") || strings.HasPrefix(s.path, "lab/") || strings.HasPrefix(s.path, "internal/") {
@@ -220,7 +219,7 @@ func TestRootAPIIsSmall(t *testing.T) {
 		}
 		names = append(names, exported(s.ast)...)
 	}
-	// The values of one type in one const block are one idea.
+	// The Event and Reason constants do not count separately from their types.
 	names = slices.DeleteFunc(names, func(n string) bool {
 		return strings.HasPrefix(n, "Event") && n != "Event" && n != "EventKind" || strings.HasPrefix(n, "Reason") && n != "Reason"
 	})
@@ -278,8 +277,8 @@ func TestEveryExportedNameIsDocumented(t *testing.T) {
 	}
 }
 
-// method reports whether d is a method that needs no comment of its own: one of an
-// unexported type, or one whose meaning the standard library fixes.
+// method reports whether d is a method that needs no doc comment, because its receiver is
+// unexported or it implements a standard interface.
 func method(d *ast.FuncDecl) bool {
 	if d.Recv == nil {
 		return false

@@ -13,7 +13,7 @@ import (
 	"github.com/pitonlock/piton/internal/process"
 )
 
-// consulCall is one call of the member's HTTP interface.
+// consulCall sends one request to the member's HTTP API.
 func consulCall(c *Consul, method, path, body string, timeout time.Duration) (string, error) {
 	request, err := http.NewRequest(method, "http://"+c.Addr()+"/v1/"+path, strings.NewReader(body))
 	if err != nil {

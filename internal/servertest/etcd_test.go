@@ -15,7 +15,7 @@ import (
 	"github.com/pitonlock/piton/internal/process"
 )
 
-// etcdCall is one call of the member's JSON interface.
+// etcdCall sends one request to the member's JSON API.
 func etcdCall(e *Etcd, method string, request map[string]string, timeout time.Duration) (answer struct {
 	Kvs []struct{ Value string }
 }, err error,

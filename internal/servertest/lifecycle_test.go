@@ -49,7 +49,7 @@ func TestHelper(t *testing.T) {
 		}
 		fmt.Println(filepath.Dir(dir))
 		_, err = template("slow", "/bin/cat", nil, func(string) (string, []string) { return "/bin/sh", []string{"-c", "/bin/sleep 100 & wait"} })
-		t.Fatal(err) // killed before
+		t.Fatal(err) // the process should be killed before this
 	case "missing":
 		_, err := find("no-such-server", "no-such-package")
 		check(t, err)
@@ -125,7 +125,7 @@ func living(pids []int) (alive []int) {
 }
 
 func TestLongKilledRunLeavesNoServer(t *testing.T) {
-	SharedRedis(t) // so that this run has its directory and has swept
+	SharedRedis(t) // creates this run's directory and cleans up after earlier runs
 	command, dir, pids := startRun(t)
 	if len(pids) < 6 || len(living(pids)) != len(pids) {
 		t.Fatalf("processes of the servers: %v, of which live %v; want one and one, and several of PostgreSQL", pids, living(pids))
@@ -151,7 +151,7 @@ func TestLongKilledRunLeavesNoServer(t *testing.T) {
 	}
 }
 
-// memory is the system's list of shared memory, with single blanks.
+// memory lists the system's shared memory segments, with whitespace collapsed.
 func memory(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("/proc/sysvipc/shm")
@@ -161,7 +161,7 @@ func memory(t *testing.T) string {
 	return strings.Join(strings.Fields(string(text)), " ")
 }
 
-// memoryOf is key and id of the shared memory of PostgreSQL in the run's directory.
+// memoryOf returns the key and ID of the shared memory segment of the PostgreSQL server in dir.
 func memoryOf(t *testing.T, dir string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*/data/postmaster.pid"))
@@ -175,8 +175,7 @@ func memoryOf(t *testing.T, dir string) string {
 	return strings.Join(strings.Fields(strings.Split(string(text), "\n")[6]), " ")
 }
 
-// The kernel takes the end of the thread that started a process for the end of
-// the parent.
+// Linux sends the parent-death signal when the thread that started a process exits.
 func TestServerOutlivesTheStartingThread(t *testing.T) {
 	type startupTime struct {
 		server *Redis
@@ -198,7 +197,7 @@ func TestServerOutlivesTheStartingThread(t *testing.T) {
 	expectRedis(t, server, "PING", "+PONG")
 }
 
-// A stopped child does not notice that its parent was killed; the next run has to.
+// A stopped child cannot react to its parent's death, so the next run must kill it.
 func TestNextRunRemovesPausedLeftovers(t *testing.T) {
 	SharedRedis(t)
 	command, dir, pids := startRun(t)
@@ -214,7 +213,7 @@ func TestNextRunRemovesPausedLeftovers(t *testing.T) {
 	sweptAway(t, dir, pids)
 }
 
-// What makes the data of a server has children, which work on when the run was killed.
+// The command that builds a server's data template has children that outlive a killed run.
 func TestLongNextRunKillsTemplateBuilders(t *testing.T) {
 	SharedRedis(t)
 	command := helper(t, "template")
@@ -254,7 +253,7 @@ func sweptAway(t *testing.T, dir string, pids []int) {
 	}
 }
 
-// Runs begin and end at any time, as those of the packages of a module do.
+// Test runs may overlap, as they do when go test runs several packages.
 func TestLongConcurrentRuns(t *testing.T) {
 	var all sync.WaitGroup
 	for range 4 {

@@ -13,7 +13,7 @@ import (
 	"github.com/pitonlock/piton/internal/process"
 )
 
-// redisCall sends an inline command and returns the first line of the answer.
+// redisCall sends an inline command and returns the first line of the response.
 func redisCall(r *Redis, command string, timeout time.Duration) (string, error) {
 	conn, err := net.DialTimeout("tcp", r.Addr(), timeout)
 	if err != nil {
@@ -56,7 +56,7 @@ func TestRedisRestartKeepsPortAndData(t *testing.T) {
 		t.Errorf("restarted as process %d on %s; want another than %d on %s", r.Pid(), r.Addr(), pid, addr)
 	}
 	expectRedis(t, r, "INCR n", ":2")
-	r.Restart(t) // in good order
+	r.Restart(t) // graceful
 	expectRedis(t, r, "INCR n", ":3")
 	r.RestartEmpty(t)
 	expectRedis(t, r, "INCR n", ":1")

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// helperVariable makes this binary another test run, which some test starts, looks
-// at and kills.
+// helperVariable makes this binary act as a separate test run that a test can inspect and kill.
 const helperVariable = "PITON_SERVERTEST_HELPER"
 
 func TestMain(m *testing.M) {
@@ -33,7 +32,7 @@ func TestEventuallyGivesUp(t *testing.T) {
 	}
 }
 
-// recorder keeps a fatal failure to itself.
+// recorder captures a fatal failure instead of failing the test.
 type recorder struct {
 	testing.TB
 	failed string

@@ -7,7 +7,7 @@ import (
 	"github.com/pitonlock/piton/internal/process"
 )
 
-// sqlServer is what both kinds of SQL servers can do.
+// sqlServer is the interface that both kinds of SQL server share.
 type sqlServer interface {
 	ownable
 	Addr() string

@@ -12,13 +12,12 @@ import (
 	"testing"
 )
 
-// faultyStore is the smallest store that lacks something. It keeps objects in memory and
-// looks at no signature.
+// faultyStore is a minimal in-memory S3 server with a configurable defect. It ignores signatures.
 type faultyStore struct {
 	fault string
 	mu    sync.Mutex
 	kept  map[string]string
-	wait  sync.WaitGroup // of the PUTs that compare before any of them writes
+	wait  sync.WaitGroup // makes concurrent PUTs check their conditions before any writes
 	puts  int
 }
 
@@ -77,8 +76,8 @@ func (c *faultyStore) etag(content string) string {
 	return `"` + hex.EncodeToString(sum[:]) + `"`
 }
 
-// A store without conditional writes is refused by the first use, in one line that
-// names it, and nothing is left of the check.
+// A store without conditional writes is rejected on first use, with a one-line error that names
+// it. The check leaves no objects behind.
 func TestCheckRejectsFaultyStores(t *testing.T) {
 	for fault, says := range map[string]string{
 		"":                                "",

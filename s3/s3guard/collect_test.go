@@ -19,7 +19,7 @@ func TestLongCollectDeletesUnreferenced(t *testing.T) {
 	before, err := p.guard.Snapshot(ctx, "a")
 	must(t, err)
 	must(t, put(ctx, p.guard, f, "y", "2"))
-	orphan := "app/data/a/1-holder-1-0000.1" // of a holder that was killed
+	orphan := "app/data/a/1-holder-1-0000.1" // left by a killed holder
 	must(t, p.upload(ctx, orphan, "orphan"))
 	if n, err := p.guard.Collect(ctx, "a", time.Hour); n != 0 || err != nil || len(p.keys(t, "app/data/")) != 5 {
 		t.Errorf("collecting what is an hour old: %d, %v; want nothing deleted", n, err)
@@ -42,8 +42,8 @@ func TestLongCollectDeletesUnreferenced(t *testing.T) {
 	must(t, put(ctx, p.guard, f, "x", "3"))
 }
 
-// A collection comes between a transaction's upload and its commit. The transaction
-// runs again, so that no manifest names what was deleted.
+// If Collect runs between a transaction's upload and its commit, the transaction is retried, so
+// that no manifest refers to a deleted object.
 func TestLongCollectDuringTx(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f))
@@ -63,8 +63,7 @@ func TestLongCollectDuringTx(t *testing.T) {
 	p.wants(t, "a", "x", "1")
 }
 
-// A transaction commits between a collection's look and its decision. What it names
-// is spared.
+// A transaction commits between Collect's read and write of the manifest. Its objects are kept.
 func TestLongCommitDuringCollect(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "z", "1"), put(ctx, p.guard, f, "z", "2"))
@@ -76,10 +75,10 @@ func TestLongCommitDuringCollect(t *testing.T) {
 			return nil
 		}
 		w.hook = func(send func() (*http.Response, error)) (*http.Response, error) {
-			must(t, put(ctx, p.guard, f, "y", "1")) // by another, so that the decision is repeated
+			must(t, put(ctx, p.guard, f, "y", "1")) // forces Collect to retry
 			return send()
 		}
-		if n, err := collector.guard.Collect(ctx, "a", 0); n != 2 || err != nil { // z's first, and the upload
+		if n, err := collector.guard.Collect(ctx, "a", 0); n != 2 || err != nil { // old z, new x
 			t.Errorf("collecting: %d, %v; want 2", n, err)
 		}
 		return nil
@@ -89,7 +88,7 @@ func TestLongCommitDuringCollect(t *testing.T) {
 	}
 }
 
-// A transaction reads what is replaced and collected before it gets to it.
+// An object is replaced and collected after a transaction starts but before it reads the object.
 func TestLongTxReadsCollectedObject(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "1"))
@@ -109,7 +108,7 @@ func TestLongTxReadsCollectedObject(t *testing.T) {
 	}
 }
 
-// The age of an object is the difference of two times of the store.
+// An object's age is measured by the store's clock alone.
 func TestLongCollectUsesStoreClock(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "1"), put(ctx, p.guard, f, "x", "2"))

@@ -20,7 +20,7 @@ func TestLongConformance(t *testing.T) {
 	bucket := server.NewBucket(t)
 	admin, _ := connect(server.Endpoint())
 	guardtest.Run(t, guardtest.Harness{
-		BlockedAfter: time.Second, // a few requests, on a machine that is busy
+		BlockedAfter: time.Second, // enough for a few requests on a busy machine
 		Open: func(ctx context.Context) (guardtest.Store, error) {
 			client, transport := connect(server.Endpoint())
 			guard, err := s3guard.New(client, bucket, "")
@@ -43,8 +43,8 @@ func TestLongConformance(t *testing.T) {
 	}
 }
 
-// store is a guard as guardtest uses it: transactions are begun and ended by
-// calls, so that each runs in a goroutine of its own that waits for them.
+// store adapts a guard to guardtest, which begins and ends transactions with separate calls. Each
+// Tx callback therefore runs in its own goroutine and waits for those calls.
 type store struct {
 	*s3guard.Guard
 	transport *countingTransport

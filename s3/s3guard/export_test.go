@@ -2,13 +2,13 @@ package s3guard
 
 import "time"
 
-// Encode is how a lock's name is part of keys.
+// Encode returns the key segment for a lock name.
 func Encode(name string) string { return encode(name, maxSegment) }
 
-// KeptCommits is how many commits a manifest remembers.
+// KeptCommits is the number of commits in a manifest's history.
 const KeptCommits = keptCommits
 
-// SetFreshFor sets for how long a transaction trusts its manifest, until reset.
+// SetFreshFor overrides how long a transaction uses its manifest without rereading it.
 func SetFreshFor(d time.Duration) (reset func()) {
 	before := freshFor
 	freshFor = d

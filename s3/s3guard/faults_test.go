@@ -15,8 +15,8 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-// proxiedBucket is a bucket behind a proxy that breaks a direction when a manifest is
-// written, and heals it when the client sends the next request, if it may.
+// proxiedBucket is a bucket behind a proxy that injects a fault in one direction when a manifest
+// is written. If heals is set, the next GET or manifest PUT clears the fault.
 type proxiedBucket struct {
 	*testBucket
 	proxy *faultproxy.Proxy
@@ -26,7 +26,7 @@ type proxiedBucket struct {
 	mode  faultproxy.Mode
 	heals bool
 	state state
-	met   chan struct{} // closed when the fault has met a PUT
+	met   chan struct{} // closed when a PUT triggers the fault
 }
 
 type state int
@@ -42,7 +42,7 @@ func openCut(tb testing.TB) (direct *testBucket, through *proxiedBucket) {
 	direct = open(tb)
 	proxy := faultproxy.Start(tb, strings.TrimPrefix(direct.endpoint, "http://"))
 	b := &proxiedBucket{testBucket: openBucket(tb, "http://"+proxy.Addr(), direct.bucket), proxy: proxy}
-	b.guard.CommitTimeout = 3 * time.Second // a third of it for one silence
+	b.guard.CommitTimeout = 3 * time.Second // a request times out after a third of this
 	proxy.OnData(b.onData)
 	return direct, b
 }
@@ -65,7 +65,7 @@ func (b *proxiedBucket) onData(dir faultproxy.Direction, data []byte) {
 	}
 }
 
-// arm sets the fault for the next PUT of a manifest; met is closed when it comes.
+// arm injects the fault at the next PUT of a manifest, and closes met at that point.
 func (b *proxiedBucket) arm(dir faultproxy.Direction, mode faultproxy.Mode, heals bool) (met <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,8 +98,8 @@ var faults = []struct {
 	{faultproxy.ToServer, faultproxy.Hole}, // arrives late
 }
 
-// The connection breaks 50 times at the PUT that commits. Tx finds out each time, and
-// the counter goes up by one for each success.
+// The connection fails 50 times during the committing PUT. Tx resolves the outcome each time, and
+// each success increments the counter once.
 func TestLongCommitInterrupted(t *testing.T) {
 	direct, b := openCut(t)
 	f, ctx := fence("a", 1), t.Context()
@@ -107,7 +107,7 @@ func TestLongCommitInterrupted(t *testing.T) {
 	for i := range 50 {
 		fault := faults[i%len(faults)]
 		if i%10 > 4 {
-			fault = faults[i%2] // silence takes long, so resets are tried more often
+			fault = faults[i%2] // timeouts are slow, so prefer resets
 		}
 		b.arm(fault.dir, fault.mode, true)
 		err := add(ctx, b.guard, f, "x")
@@ -121,8 +121,7 @@ func TestLongCommitInterrupted(t *testing.T) {
 	}
 }
 
-// The connection stays broken, so that Tx cannot know. It says so, and Outcome tells
-// the truth afterwards.
+// If the connection stays broken, Tx reports an unknown outcome, which Outcome resolves later.
 func TestLongCommitStaysUnknown(t *testing.T) {
 	direct, b := openCut(t)
 	f, ctx := fence("a", 1), t.Context()
@@ -137,7 +136,7 @@ func TestLongCommitStaysUnknown(t *testing.T) {
 			t.Fatalf("%v %v: %v; want a *CommitError that is piton.ErrUnknown", fault.dir, fault.mode, err)
 		}
 		b.heal()
-		if fault.mode == faultproxy.Hole { // it may still be on its way
+		if fault.mode == faultproxy.Hole { // the request may still be in flight
 			must(t, put(ctx, direct.guard, f, "settled", content))
 		}
 		outcome, askErr := direct.guard.Outcome(ctx, err)
@@ -154,7 +153,7 @@ func TestLongCommitStaysUnknown(t *testing.T) {
 	}
 }
 
-// A seal that is cut off is never reported as refused, and can be repeated.
+// An interrupted seal is never reported as rejected, and can be retried.
 func TestLongSealInterrupted(t *testing.T) {
 	direct, b := openCut(t)
 	must(t, b.guard.Check(t.Context()))
@@ -162,7 +161,7 @@ func TestLongSealInterrupted(t *testing.T) {
 		f, fault := fence("a", piton.Token(i+1)), faults[i%len(faults)]
 		met := b.arm(fault.dir, fault.mode, fault.mode == faultproxy.Reset)
 		ctx, cancel := context.WithCancel(t.Context())
-		if fault.mode != faultproxy.Reset { // silence lasts as long as the context
+		if fault.mode != faultproxy.Reset { // the request hangs until its context ends
 			go func() {
 				<-met
 				cancel()

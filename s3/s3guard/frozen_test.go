@@ -14,8 +14,8 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-// holder is a worker process: it seals, writes within a transaction, says so, and
-// commits when it is told to.
+// holder runs in a subprocess. It seals, writes in a transaction, notifies the test and waits for
+// its signal to commit.
 func holder() int {
 	err := func() error {
 		f, err := piton.ParseFence(os.Getenv("HOLDER_FENCE"))

@@ -36,8 +36,7 @@ func must(tb testing.TB, errs ...error) {
 	}
 }
 
-// countingTransport is a transport that knows how many requests are under way, and what was
-// sent.
+// countingTransport counts the requests in flight and the PUTs sent.
 type countingTransport struct {
 	http.RoundTripper
 	open atomic.Int64
@@ -53,7 +52,7 @@ func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.RoundTripper.RoundTrip(r)
 }
 
-// connect makes a client of its own, with connections of its own.
+// connect returns a new client with its own connection pool.
 func connect(endpoint string) (*s3.Client, *countingTransport) {
 	transport := &countingTransport{RoundTripper: &http.Transport{MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute}}
 	return s3.New(s3.Options{
@@ -67,7 +66,7 @@ func connect(endpoint string) (*s3.Client, *countingTransport) {
 	}), transport
 }
 
-// testBucket is a bucket with a client to look at it.
+// testBucket is a bucket with a client for inspecting it.
 type testBucket struct {
 	endpoint, bucket string
 	client           *s3.Client
@@ -75,7 +74,7 @@ type testBucket struct {
 	guard            *s3guard.Guard
 }
 
-// open makes an empty bucket on the shared server, and a guard of it.
+// open creates an empty bucket on the shared server, and a guard for it.
 func open(tb testing.TB) *testBucket {
 	tb.Helper()
 	server := servertest.SharedS3(tb)
@@ -92,7 +91,7 @@ func openBucket(tb testing.TB, endpoint, bucket string) *testBucket {
 	return &testBucket{endpoint, bucket, client, transport, guard}
 }
 
-// keys lists what the bucket has under a prefix.
+// keys lists the bucket's keys under prefix.
 func (p *testBucket) keys(tb testing.TB, prefix string) []string {
 	tb.Helper()
 	keys, err := list(tb.Context(), p.client, p.bucket, prefix)
@@ -121,14 +120,14 @@ func fence(lock string, token piton.Token) piton.Fence {
 
 func text(s string) *strings.Reader { return strings.NewReader(s) }
 
-// put is a transaction that writes one object.
+// put writes one object in a transaction.
 func put(ctx context.Context, g *s3guard.Guard, f piton.Fence, name, content string) error {
 	return g.Tx(ctx, f, func(ctx context.Context, tx *s3guard.Tx) error {
 		return tx.Put(ctx, name, text(content))
 	})
 }
 
-// add is a transaction that counts an object up.
+// add increments a counter object in a transaction.
 func add(ctx context.Context, g *s3guard.Guard, f piton.Fence, name string) error {
 	return g.Tx(ctx, f, func(ctx context.Context, tx *s3guard.Tx) error {
 		n, err := number(tx.Get(ctx, name))
@@ -139,7 +138,7 @@ func add(ctx context.Context, g *s3guard.Guard, f piton.Fence, name string) erro
 	})
 }
 
-// number reads an object as a number, a missing one as 0.
+// number parses an object as an integer. A missing object counts as 0.
 func number(content []byte, err error) (int, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil
@@ -166,7 +165,7 @@ func wantStale(tb testing.TB, err error, f, mark piton.Fence) {
 	}
 }
 
-// upload writes an object past the guard.
+// upload writes an object directly, bypassing the guard.
 func (p *testBucket) upload(ctx context.Context, key, content string) error {
 	_, err := p.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &p.bucket, Key: &key, Body: text(content)})
 	return err

@@ -97,7 +97,7 @@ func TestLongTxIsAtomic(t *testing.T) {
 	}
 }
 
-// A panic and a context that has ended roll back, and leave no objects.
+// A panic or a canceled context rolls the transaction back and leaves no objects.
 func TestLongTxRollsBack(t *testing.T) {
 	p, f := open(t), fence("a", 1)
 	must(t, p.guard.Seal(t.Context(), f))
@@ -132,8 +132,8 @@ func TestLongTxRollsBack(t *testing.T) {
 	}
 }
 
-// An old holder is in its transaction when the next one seals. Its commit is refused,
-// and what it uploaded is gone.
+// If a new holder seals during the old holder's transaction, the commit is rejected and its
+// uploads are deleted.
 func TestLongLateCommitIsRejected(t *testing.T) {
 	p, ctx := open(t), t.Context()
 	old, young := fence("a", 1), fence("a", 2)
@@ -150,8 +150,8 @@ func TestLongLateCommitIsRejected(t *testing.T) {
 	p.wants(t, "a", "x", "2")
 }
 
-// Other transactions of the holder commit in the middle of one. It commits beside
-// them if they left alone what it has read, and runs again if not.
+// When the same holder's transactions overlap, one is retried only if another changed what it
+// read.
 func TestLongTxConflicts(t *testing.T) {
 	for name, c := range map[string]struct {
 		first func(ctx context.Context, tx *s3guard.Tx) error
@@ -197,7 +197,7 @@ func TestLongTxConflicts(t *testing.T) {
 	}
 }
 
-// Counting by many of one holder loses nothing.
+// Concurrent increments by one holder lose no updates.
 func TestLongConcurrentIncrements(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f))

@@ -13,8 +13,7 @@ import (
 	"github.com/pitonlock/piton/s3/s3guard"
 )
 
-// hookTransport is a transport that does something else with one PUT of a manifest, and
-// changes the responses to reads.
+// hookTransport intercepts one PUT of a manifest, and can modify the responses to reads.
 type hookTransport struct {
 	http.RoundTripper
 	hook  func(send func() (*http.Response, error)) (*http.Response, error) // once
@@ -33,7 +32,7 @@ func (w *hookTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// withHook puts a hookTransport under a guard of its own. It serves one request at a time.
+// withHook returns p with a new guard that uses a hookTransport. It serves one request at a time.
 func withHook(tb testing.TB, p *testBucket) (*testBucket, *hookTransport) {
 	tb.Helper()
 	other := openBucket(tb, p.endpoint, p.bucket)
@@ -45,8 +44,8 @@ func withHook(tb testing.TB, p *testBucket) (*testBucket, *hookTransport) {
 
 var errLost = errors.New("the answer is lost")
 
-// The response to a commit is lost, and a successor has sealed before the old holder
-// looks. What the old holder is told is what the successor sees.
+// The response to a commit is lost, and a successor seals before the old holder checks the
+// outcome. The reported outcome matches what the successor reads.
 func TestLongSealAfterLostCommit(t *testing.T) {
 	for name, arrives := range map[string]bool{"after it arrived": true, "before it arrived": false} {
 		t.Run(name, func(t *testing.T) {
@@ -59,7 +58,7 @@ func TestLongSealAfterLostCommit(t *testing.T) {
 					discard(t, send)
 				}
 				must(t, p.guard.Seal(ctx, young), put(ctx, p.guard, young, "y", "2"))
-				if !arrives { // late
+				if !arrives { // deliver the request late
 					discard(t, send)
 				}
 				return nil, errLost
@@ -94,7 +93,7 @@ func reply(status int, code string) *http.Response {
 	}
 }
 
-// Answers that mean "again" are tried again, those that mean "no" are not.
+// A commit is retried after a transient error, but not after a permanent one.
 func TestLongCommitResponses(t *testing.T) {
 	for code, c := range map[string]struct {
 		status  int
@@ -102,7 +101,7 @@ func TestLongCommitResponses(t *testing.T) {
 	}{
 		"ConditionalRequestConflict": {http.StatusConflict, true}, "OperationAborted": {http.StatusConflict, true},
 		"RequestTimeout": {http.StatusBadRequest, true}, "SlowDown": {http.StatusServiceUnavailable, true}, "InternalError": {http.StatusInternalServerError, true},
-		"PreconditionFailed": {http.StatusPreconditionFailed, true}, // though the ETag is right: a store that lags behind
+		"PreconditionFailed": {http.StatusPreconditionFailed, true}, // from a lagging store
 		"AccessDenied":       {http.StatusForbidden, false}, "InvalidRequest": {http.StatusBadRequest, false}, "NoSuchBucket": {http.StatusNotFound, false},
 	} {
 		t.Run(code, func(t *testing.T) {
@@ -133,8 +132,8 @@ func TestLongCommitResponses(t *testing.T) {
 	}
 }
 
-// More commits of others than a manifest remembers make a refused commit unknown,
-// unless the transaction has looked again just before.
+// A rejected commit has an unknown outcome if other commits have overflowed the manifest's
+// history, unless the transaction reread the manifest just before committing.
 func TestLongCommitBeyondHistory(t *testing.T) {
 	for name, looks := range map[string]bool{"looks again": true, "does not look": false} {
 		t.Run(name, func(t *testing.T) {
@@ -169,7 +168,7 @@ func TestLongCommitBeyondHistory(t *testing.T) {
 	}
 }
 
-// The lease ends while the commit is under way, which is not cancelled by it.
+// Losing the lease does not cancel a commit in flight.
 func TestLongCommitIgnoresCancellation(t *testing.T) {
 	p, f := open(t), fence("a", 1)
 	q, w := withHook(t, p)
@@ -183,7 +182,7 @@ func TestLongCommitIgnoresCancellation(t *testing.T) {
 	p.wants(t, "a", "x", "1")
 }
 
-// A response that breaks off in its body is asked for again.
+// A read with a truncated response body is retried.
 func TestLongTruncatedReadIsRetried(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	must(t, p.guard.Seal(ctx, f), put(ctx, p.guard, f, "x", "123456"))
@@ -204,8 +203,7 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
-// What is in the place of a manifest, but is not that of the lock, is neither a mark
-// nor none.
+// A foreign object at the manifest's key is an error. It is not treated as a mark or as absent.
 func TestLongForeignManifestIsRejected(t *testing.T) {
 	p, f, ctx := open(t), fence("a", 1), t.Context()
 	for _, content := range []string{"", "{}", "no JSON", `{"piton":2,"lock":"a","token":1,"holder":"h"}`, `{"piton":1,"lock":"b","token":1,"holder":"h"}`, `{"piton":1,"lock":"a"}`} {
