@@ -225,6 +225,7 @@ func (x *explorer) runHolders(storage source, db *sql.DB, h *holder, withSuccess
 	if err != nil {
 		return err
 	}
+	// If the frozen holder's transaction blocks the second holder, abort it as a timeout would.
 	err = other.waitFor(secondDone, func(elapsed time.Duration) {
 		if other.isInCall() && (x.hasLockWaiters(db) || elapsed > blockedAfter) {
 			h.abortTransactions(func(*Session) bool { return true })

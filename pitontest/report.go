@@ -16,6 +16,7 @@ func (x *explorer) check(h *holder, got string) {
 	}
 	h.dropUnconfirmedWrites(got != h.stateBefore)
 
+	// afterOne and afterTwo are the states after one and two uninterrupted runs of the section.
 	diff := fmt.Sprintf("The storage has\n%sand should have\n%s",
 		differingLines(got, x.afterTwo, x.afterOne), differingLines(x.afterTwo, got, x.afterOne))
 	earlierReads := slices.DeleteFunc(slices.Clone(h.calls[:h.freezeAt-1]), func(c call) bool {

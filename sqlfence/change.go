@@ -46,6 +46,8 @@ func (f *Fences) applyPlan(ctx context.Context, p plan) error {
 	return tx.Commit()
 }
 
+// applyWithUndo is applyPlan for MySQL. It uses a session lock instead of a transaction, and runs
+// the undo statements if the change fails partway.
 func (f *Fences) applyWithUndo(ctx context.Context, p plan) error {
 	conn, err := f.db.Conn(ctx)
 	if err != nil {

@@ -42,6 +42,8 @@ func (f *Fences) install(ctx context.Context, t target, fence Fence) error {
 		return err
 	}
 	if d == mysqlDialect {
+		// MySQL cannot roll back DDL, so first test with a harmless trigger that the user has the
+		// privilege and the table is not busy. The dropFence statements below remove it.
 		trial := d.render(t, fence, "drop-trial-trigger", "trial-trigger")
 		if err := f.apply(ctx, change{statements: trial}); err != nil {
 			return err

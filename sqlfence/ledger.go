@@ -54,6 +54,8 @@ func (f *Fences) StartLedger(ctx context.Context, keep int) error {
 	return nil
 }
 
+// startLedger resizes a working ledger, or else starts an empty one and recreates broken triggers.
+// The ledger is on while piton_recording has a row, which holds its capacity.
 func (f *Fences) startLedger(ctx context.Context, keep int) error {
 	oldKeep, err := ledgerCapacity(ctx, f.db)
 	if err != nil {

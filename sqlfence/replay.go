@@ -51,6 +51,8 @@ func (r *replay) addEntry(e Entry) (first bool) {
 	return first
 }
 
+// checkEntry checks e and updates its lock's state. An entry with a table is a write. Any other
+// changes the high-water mark from e.Mark to e.Fence, where token 0 means that there is none.
 func (r *replay) checkEntry(e Entry) {
 	state := r.locks[e.Fence.Lock]
 	if state == nil {

@@ -186,6 +186,8 @@ func (c *Coordinator) Release(ctx context.Context, g piton.Grant) error {
 	return driver.Wrap("release", g.Lock, c.release(ctx, g))
 }
 
+// release destroys g's session, which makes Consul delete the keys attached to it. g.Ref is the ID
+// of that session, and held.Lease is the ID of the current holder's.
 func (c *Coordinator) release(ctx context.Context, g piton.Grant) error {
 	name := sessionName(g.Lock, g.Holder)
 	c.pendingSessions.Delete(name)

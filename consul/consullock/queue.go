@@ -23,6 +23,9 @@ func (c *Coordinator) Queue(ctx context.Context, r piton.Request) (piton.Grant, 
 	return g, driver.Wrap("queue for", r.Lock, err)
 }
 
+// queue advances a waiter, one step per iteration, until it has the lock or must wait. It opens a
+// session, joins the queue and takes the lock if it is free and the waiter is first. If another
+// waiter is first and has left the lock unclaimed for too long, queue removes it.
 func (c *Coordinator) queue(ctx context.Context, r piton.Request, sub *subscription) (piton.Grant, error) {
 	var sess session // created or renewed by this call, so a grant gets its full TTL
 	s, err := c.readState(ctx, r.Lock)
@@ -68,6 +71,7 @@ func (c *Coordinator) join(ctx context.Context, r piton.Request, s state, sess s
 		ops:        api.TxnOps{lockOp(key, raftkv.Value{Holder: r.Holder, Owner: r.Owner}, sess)},
 	})
 	if err != nil {
+		// The write may still arrive, so the retry must use the same session.
 		c.pendingSessions.Store(sessionName(r.Lock, r.Holder), sess.id)
 	}
 	return s, err

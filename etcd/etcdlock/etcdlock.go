@@ -87,6 +87,8 @@ func (c *Coordinator) tryGrant(ctx context.Context, r piton.Request, q query, s 
 	}
 
 	txn, err := s.planGrant(r)
+	// Prepare the lease that the key will be attached to. planGrant fails only if no token is
+	// left.
 	switch {
 	case err != nil && s.Held == nil:
 		err = errors.Join(err, l.discard(ctx))
@@ -109,6 +111,7 @@ func (c *Coordinator) tryGrant(ctx context.Context, r piton.Request, q query, s 
 		s, err = q.parse(resp)
 		return piton.Grant{}, s, err
 	}
+	// Wait for a waiter's background renewal. This does nothing if the lease was prepared above.
 	if err := l.refresh(ctx, resp.Header.RaftTerm); err != nil {
 		return piton.Grant{}, s, err
 	}
@@ -165,6 +168,8 @@ func (c *Coordinator) releaseHolder(ctx context.Context, g piton.Grant) error {
 	return held.Verify(g)
 }
 
+// releaseGrant deletes the lock key if it still belongs to g, then revokes the lease. A lock that
+// is already free is not an error.
 func (c *Coordinator) releaseGrant(ctx context.Context, g piton.Grant) error {
 	offset, err := strconv.ParseInt(g.Ref, 10, 64)
 	if err != nil {
@@ -193,6 +198,7 @@ func (c *Coordinator) releaseGrant(ctx context.Context, g piton.Grant) error {
 	if err := c.revoke(ctx, id); err != nil || held == nil {
 		return err
 	}
+	// hedge sent several copies and another may have succeeded, so ErrLost could be wrong.
 	if sent.Load() > 1 {
 		return errors.New("the lock has a new holder; an unresponsive member may have released it")
 	}

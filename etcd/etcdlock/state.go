@@ -131,6 +131,7 @@ func (q query) parse(resp *clientv3.TxnResponse) (s state, err error) {
 	if kv := firstKV(results[readOwnEntry]); kv != nil {
 		s.joinRevision = kv.CreateRevision
 	}
+	// The entries are newest first, so the rest are ahead of the waiter only if its own is first.
 	for i, kv := range results[readEntriesAhead].GetResponseRange().GetKvs() {
 		switch {
 		case kv.CreateRevision == s.joinRevision:

@@ -109,6 +109,8 @@ func (g *Guard) runImplicitTx(
 	defer func() { g.recycle(receipt, conn, err) }()
 
 	t := implicitTx{conn: conn.Conn(), evidence: guardsql.Evidence{Receipt: receipt}}
+	// The admission is the statement that checks f. It also writes the receipt, a row in
+	// piton_commits that shows whether the transaction committed if the response is lost.
 	admission, args := receipt.Attach(session.FirstAdmission(f, timeouts))
 	t.send(context.WithoutCancel(ctx), admission, args, b)
 	if t.err == nil && t.callbackErr == nil {

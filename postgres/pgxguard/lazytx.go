@@ -111,6 +111,8 @@ func (t *lazyTx) begin(ctx context.Context, queueFirst func(*pgx.Batch)) pgx.Bat
 	return results
 }
 
+// send adds one admission (fence check) per fence to b, then the first statement if any, and sends
+// b. The first admission also sets the timeouts and writes the receipt for [Guard.Outcome].
 func (t *lazyTx) send(ctx context.Context, b *pgx.Batch, queueFirst func(*pgx.Batch)) pgx.BatchResults {
 	timeouts, err := guardsql.TimeoutsFor(t.ctx)
 	if err != nil {

@@ -38,6 +38,7 @@ func (g *Guard) TxAll(ctx context.Context, fences []piton.Fence, fn func(ctx con
 	}
 	op := pkg.Op("transaction", fences[0])
 	t := &lazyTx{ctx: ctx, op: op, fences: fences, noPipeline: g.noPipeline}
+	// Fail before taking a connection. lazyTx computes the timeouts again when it sends BEGIN.
 	if _, err := guardsql.TimeoutsFor(ctx); err != nil {
 		return op.Wrap(ctx, err)
 	}

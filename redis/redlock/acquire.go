@@ -26,11 +26,13 @@ func (c *Coordinator) Acquire(ctx context.Context, r piton.Request) (piton.Grant
 		return piton.Grant{}, err
 	}
 	for try := 1; ; try++ {
+		// In phase 1 the servers propose tokens. In phase 2 a majority stores the highest one.
 		b := c.vote(ctx, r)
 		token, err := c.decide(ctx, b)
 		if err == nil {
 			return newGrant(piton.Fence{Lock: r.Lock, Token: token, Holder: r.Holder}, r.TTL, r.Owner), nil
 		}
+		// Undo this attempt on every server, without waiting. Token 0 matches any token.
 		c.send(ctx, c.toAll(scriptCall(releaseScript, r.Lock, b.expires, r.Holder, 0, b.attempt)))
 		if _, retry := errors.AsType[*retryableError](err); !retry || try == maxVotes {
 			if held, ok := errors.AsType[*piton.HeldError](err); ok {
@@ -119,6 +121,7 @@ func (b *ballot) count(from *server, r response) {
 
 // decide evaluates a ballot and, if it won, commits and returns its token.
 func (c *Coordinator) decide(ctx context.Context, b *ballot) (piton.Token, error) {
+	// An uninitialized server is new or has lost its data. It cannot vote until it is repaired.
 	voters := b.granted + b.committed + len(b.conflicts)
 	if b.uninitialized > 0 && voters >= c.majority {
 		c.repairInBackground()
@@ -174,6 +177,8 @@ func (c *Coordinator) commit(ctx context.Context, b *ballot) error {
 	return &retryableError{errors.Join(errs...)}
 }
 
+// commitCalls returns the phase 2 request for each server. It carries the epoch that the server
+// reported in phase 1. A repair changes the epoch, so a commit fails if one ran in between.
 func (c *Coordinator) commitCalls(b *ballot, token piton.Token) []*call {
 	calls := make([]*call, len(c.servers))
 	for i := range calls {

@@ -69,6 +69,7 @@ func (c *Coordinator) send(ctx context.Context, calls []*call) <-chan response {
 		}
 		s := c.servers[i]
 		c.inFlight.add(1)
+		// A lane is one of the server's FIFO queues. It keeps the calls for a lock in order.
 		queued := s.lanes[laneOf(one.lock)].enqueue(func() {
 			defer c.inFlight.add(-1)
 			value, err := c.execute(ctx, s, one)

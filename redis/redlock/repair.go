@@ -178,6 +178,7 @@ func (c *Coordinator) advanceEpoch(ctx context.Context, id string, servers []int
 		bounds.sources++
 		bounds.clock = max(bounds.clock, int64(reply.Token))
 		bounds.used = bounds.used || reply.Extra[0] == "1"
+		// The rest of the reply is pairs of lock key and token, for tokens far ahead of the clock.
 		for pair := range slices.Chunk(reply.Extra[1:], 2) {
 			token, _ := strconv.ParseInt(pair[1], 10, 64)
 			bounds.ahead[pair[0]] = max(bounds.ahead[pair[0]], token)

@@ -49,6 +49,7 @@ func (r *restorer) observe(server int, renewals []renewal) {
 		switch {
 		case renewal.err != nil:
 		case renewal.Code == codeFree:
+			// With this code, the Token field carries the server's time.
 			g.missing = append(g.missing, missingLease{n, time.Duration(renewal.Token) * time.Millisecond})
 		case renewal.Code == codeUninitialized:
 			g.uninitialized = true
@@ -80,6 +81,7 @@ func (r *restorer) confirm(confirmed []bool) {
 	}
 }
 
+// restore writes the confirmed leases in g to its server, with one batch per lane (request queue).
 func (r *restorer) restore(g gap) {
 	// A confirmed renewal shows that a majority has its data, so a repair can succeed.
 	if g.uninitialized && slices.Contains(r.confirmed, true) {

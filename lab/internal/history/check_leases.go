@@ -1,5 +1,7 @@
 package history
 
+// checkSealedBeforeUse finds leases whose work started before every storage had sealed their
+// token.
 func checkSealedBeforeUse(s *lockHistory, f *Finding) {
 	sealed := map[string]map[string]int64{} // storage -> holder -> token
 	for _, e := range s.events {
@@ -35,6 +37,8 @@ func (s *lockHistory) firstRequest(k Kind, target string) *Event {
 	return nil
 }
 
+// checkOneHolderPerToken finds tokens that a storage accepted from two holders, in a seal or a
+// write, without losing data in between.
 func checkOneHolderPerToken(s *lockHistory, f *Finding) {
 	type key struct {
 		storage string
@@ -76,6 +80,8 @@ func checkOneHolderPerToken(s *lockHistory, f *Finding) {
 	}
 }
 
+// checkLostBeforeExpired finds workers that considered their lease valid after a newer one was
+// granted, unless the coordinator lost data in between.
 func checkLostBeforeExpired(s *lockHistory, f *Finding) {
 	var newest *Event
 	for _, e := range s.events {
@@ -138,6 +144,8 @@ func (h *tokenTracker) raise(e *Event) {
 	}
 }
 
+// checkTokenGrows compares each granted token with the highest one granted before its request was
+// sent, so concurrent requests are not compared. It starts over when the coordinator loses data.
 func checkTokenGrows(s *lockHistory, f *Finding) {
 	top := tokenTracker{before: map[string]*Event{}}
 	for _, e := range s.events {
@@ -161,6 +169,8 @@ func checkTokenGrows(s *lockHistory, f *Finding) {
 	}
 }
 
+// checkTokenHeals checks that, after the coordinator lost data, a lease's token still exceeds the
+// highest one that was sealed before the lease was requested.
 func checkTokenHeals(s *lockHistory, f *Finding) {
 	top := tokenTracker{before: map[string]*Event{}}
 	for _, e := range s.events {

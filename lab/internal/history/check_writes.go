@@ -78,6 +78,7 @@ func (s *lockHistory) overwrites(f *Finding) (all []overwrite) {
 				if request == nil || replaced == nil {
 					continue
 				}
+				// In a request, Was is what the worker read. In a commit, it is what was replaced.
 				unread := value(replaced, v.Key).Is == v.Was && value(request, v.Key).Was != v.Was
 				if unread && s.dataLoss(storage, s.grantedAt(entry.Holder), request.At) == nil {
 					all = append(all, overwrite{v.Key, replaced, request, entry})
@@ -100,6 +101,7 @@ func (s *lockHistory) grantedAt(holder string) time.Duration {
 	return 0
 }
 
+// checkNoLostUpdate finds overwrites, and acknowledged writes that are missing from the journal.
 func checkNoLostUpdate(s *lockHistory, f *Finding) {
 	for _, o := range s.overwrites(f) {
 		f.addViolation([]*Event{o.replaced, o.request, o.entry}, "%s read %s = %s, then overwrote the %s written by %s",
@@ -119,6 +121,8 @@ func checkNoLostUpdate(s *lockHistory, f *Finding) {
 	}
 }
 
+// checkNoReadHole finds overwrites in which an earlier holder wrote between a newer holder's read
+// and its write.
 func checkNoReadHole(s *lockHistory, f *Finding) {
 	for _, o := range s.overwrites(f) {
 		if newer, evidence := s.isNewer(o.entry.Holder, o.replaced.Holder); newer {
@@ -130,6 +134,7 @@ func checkNoReadHole(s *lockHistory, f *Finding) {
 	}
 }
 
+// checkUnknownIsNotNo finds writes that were reported as rejected but committed.
 func checkUnknownIsNotNo(s *lockHistory, f *Finding) {
 	for _, e := range s.events {
 		c := s.call(e)

@@ -73,6 +73,7 @@ func (d *diagram) columns() []int {
 	return append(at, at[0]+room)
 }
 
+// line draws r as a summary, a note or a labeled arrow. at holds the column of each lane.
 func (d *diagram) line(r row, at []int) canvas {
 	c := newCanvas()
 	c.put(0, fmt.Sprintf("%9s", formatDuration(r.at)))

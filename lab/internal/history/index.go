@@ -136,6 +136,8 @@ func (s *lockHistory) add(e *Event) {
 	}
 }
 
+// index runs after the last add. It links each lease to the Acquire call that returned its final
+// token, collects the faults that lose data and verifies the journals.
 func (s *lockHistory) index() {
 	for _, e := range s.events {
 		switch {

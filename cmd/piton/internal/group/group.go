@@ -71,6 +71,7 @@ func Start(c Command) (*Group, error) {
 		return nil, fmt.Errorf("starting the watcher: %w", err)
 	}
 	g := &Group{margin: c.Margin, watcher: pid, requests: requests, done: make(chan struct{})}
+	// The watcher sends SIGKILL by Margin before the deadline. The backstop fires Margin/2 later.
 	g.backstop = time.AfterFunc(time.Until(c.Deadline)-c.Margin/2, g.killOverdue)
 	go g.wait(reports)
 

@@ -46,6 +46,7 @@ func Watch() int {
 		reports:  os.NewFile(reportsFD, "reports"),
 		children: make(chan os.Signal, 1),
 	}
+	// Wait for the first request from the caller, the parent process. It describes the command.
 	var pending []request
 	for open := true; open && len(pending) == 0; {
 		<-w.inbox.ready
@@ -158,6 +159,7 @@ func (w *watcher) handle(r request) {
 
 // enforceDeadline sends the signals that are due at now and returns when the next one is due.
 func (w *watcher) enforceDeadline(now time.Duration) (next time.Duration) {
+	// SIGTERM is due Grace before the deadline, and SIGKILL at least Margin before it.
 	next = w.deadline - max(w.spec.Grace, w.spec.Margin)
 	if w.terminatedAt == 0 && now >= next {
 		w.overdue = true
