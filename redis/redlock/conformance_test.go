@@ -46,6 +46,10 @@ func TestLongConformanceWithMinorityDown(t *testing.T) {
 
 func runConformance(t *testing.T, servers, healthy []*servertest.Redis, user, password string) {
 	admin := open(t, healthy)
+	if len(healthy) == len(servers) {
+		// Clients that initialize new servers concurrently abort each other's repairs.
+		must(t, admin.Release(t.Context(), grant(t, admin, request("first", "h"))))
+	}
 	locktest.Run(t, locktest.Harness{
 		New: func(context.Context) (piton.Coordinator, error) {
 			p, err := connectAs(servers, user, password)
