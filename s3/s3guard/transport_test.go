@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pitonlock/piton"
 	"github.com/pitonlock/piton/s3/s3guard"
@@ -137,9 +138,11 @@ func TestLongCommitResponses(t *testing.T) {
 func TestLongCommitBeyondHistory(t *testing.T) {
 	for name, looks := range map[string]bool{"looks again": true, "does not look": false} {
 		t.Run(name, func(t *testing.T) {
+			freshFor := time.Hour
 			if looks {
-				defer s3guard.SetFreshFor(0)()
+				freshFor = 0
 			}
+			defer s3guard.SetFreshFor(freshFor)()
 			p, f, ctx := open(t), fence("a", 1), t.Context()
 			must(t, p.guard.Seal(ctx, f))
 			runs := 0
