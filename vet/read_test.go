@@ -160,7 +160,7 @@ func TestNothingToRead(t *testing.T) {
 
 // Who takes turns by an interface has a lock if a package that he does not know has one behind
 // such methods, whatever they are called.
-func TestALockWithoutAName(t *testing.T) {
+func TestLongALockWithoutAName(t *testing.T) {
 	files := map[string]string{
 		"port/a.go": `package port
 

@@ -75,7 +75,7 @@ var (
 )
 
 // Each example says by "// want `REGEXP`" what is found in its line, by any rule.
-func TestExamples(t *testing.T) {
+func TestLongExamples(t *testing.T) {
 	found, err := findings()
 	if err != nil {
 		t.Fatal(err)
