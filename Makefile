@@ -21,14 +21,16 @@ test-long: ## Run fault campaigns, scale tests, models, mutants and the portable
 	$(TEST) $(RACE) -p 3 -timeout 50m -tags etcdserver -run '^TestLong' work
 	$(TEST) -tags piton_portable -skip '^TestLong' $(PORTABLE)
 
-lint: ## Check formatting and workflows; run vet (also for macOS and Windows) and staticcheck
+lint: ## Check formatting and workflows; run vet, staticcheck and pitonvet
 	! go run mvdan.cc/gofumpt@v0.9.2 -l . | grep .
 	go vet -tags etcdserver work
-	GOOS=darwin GOARCH=arm64 go vet -trimpath ./... $(PORTABLE)
-	GOOS=windows go vet ./... $(PORTABLE)
 	go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 work
 	go run ./vet/cmd/pitonvet work
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+
+cross-vet: ## Run vet for macOS and Windows
+	GOOS=darwin GOARCH=arm64 go vet -trimpath ./... $(PORTABLE)
+	GOOS=windows go vet -gcflags='all=-N -l' ./... $(PORTABLE)
 
 release-check: ## Install the CLI and each module of HEAD from a local module proxy
 	go run ./internal/release check
@@ -48,4 +50,4 @@ soak: ## Inject random faults into every backend: make soak MINUTES=30
 	sh internal/servertest/install.sh
 	go run ./cmd/piton prove --soak $(MINUTES)m
 
-.PHONY: help test test-long lint release-check snapshot bench mysql soak
+.PHONY: help test test-long lint cross-vet release-check snapshot bench mysql soak

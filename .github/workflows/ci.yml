@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, lint, test-long, release-check]
+        target: [test, lint, test-long, cross-vet, release-check]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
