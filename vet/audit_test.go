@@ -16,7 +16,7 @@ var write = flag.Bool("write", false, "write docs/audit.md")
 const page = "../docs/audit.md"
 
 // docs/audit.md is made from the doc.go of each rule and from its examples, which
-// TestExamples compiles and checks.
+// TestLongExamples compiles and checks.
 func TestThePageShowsTheRules(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -59,7 +59,7 @@ var (
 )
 
 // counts are those of the mistakes that are found, of all in the examples, and of the
-// programs without one. TestExamples sees that this is so.
+// programs without one. TestLongExamples sees that this is so.
 func counts(t *testing.T) (found, all map[string]int, silent int) {
 	found, all = map[string]int{}, map[string]int{}
 	var files []string
