@@ -126,7 +126,7 @@ func buildConsumer(name, dir string) error {
 	if err := writeFiles(dir, map[string]string{"consumer.go": source}); err != nil {
 		return err
 	}
-	_, err = run(dir, "go", "build", ".")
+	_, err = run(dir, "go", "build", "-mod=mod", ".") // records indirect requirements, as tidy would
 	return err
 }
 
